@@ -24,9 +24,9 @@ MEMORY_MAX = {"api-gateway": "2G"}
 DESCRIPTIONS = {"config-store": "state and identity", "compute-agent": "virtual machines and containers",
                 "storage-agent": "storages and volumes", "sdn-agent": "networks", "watchdog": "feeds the machine's watchdog",
                 "ha-lrm": "local high availability agent", "ha-crm": "high availability manager",
-                "api-gateway": "REST API"}
+                "backup-agent": "backups and replication", "api-gateway": "REST API"}
 # Services that leave processes behind when they stop: tasks, monitors, dnsmasq.
-KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "sdn-agent"}
+KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "sdn-agent", "backup-agent"}
 # Units that start before a service and stop after it, because the service needs them to shut down cleanly.
 AFTER = {"compute-agent": ["libvirtd.service"], "ha-crm": ["atoll-config-store.service"],
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service"]}
@@ -52,6 +52,8 @@ SANDBOX = {
                   "LockPersonality=yes", "MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"],
     "storage-agent": ["NoNewPrivileges=yes", "ProtectClock=yes", "ProtectKernelModules=yes", "LockPersonality=yes",
                       "MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"],
+    # A backup store can lie in any folder that the service's user owns. Its tasks outlive it, so it has no private /tmp.
+    "backup-agent": [*without("ProtectSystem", "ProtectHome", "PrivateTmp"), "ProtectSystem=full"],
     # Fence agents run in the same sandbox. They need only the network and files in /tmp.
     "ha-crm": [*HARDENING, f"ReadWritePaths={RUN} {STATE}/ha-crm {STATE}/tasks"],
     "ha-lrm": [*without("RestrictRealtime"), f"ReadWritePaths={RUN} {STATE}/ha-lrm {STATE}/tasks"],

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
+#include "backup/backup.h"
 #include "core/ct/helper_spec.h"
 #include "guest/boot.h"
 #include "io/fs.h"
@@ -18,12 +19,13 @@
 #include "tree/cache_text.h"
 
 static const struct compute_module *const all_modules[] = {
-    &compute_vm_module,   &compute_ha_module,      &compute_ct_module,
-    &compute_node_module, &compute_console_module, &compute_schedule_module,
+    &compute_vm_module,     &compute_ha_module,        &compute_ct_module,
+    &compute_node_module,   &compute_console_module,   &compute_schedule_module,
+    &compute_backup_module, &compute_vm_backup_module, &compute_ct_backup_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
-enum { TASK_TYPES_MAX = 64 };
+enum { TASK_TYPES_MAX = 128 };
 
 /* Tasks that stop a guest's writes or free space. They must start when the disk is full. */
 static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown", "qmpause",    "qmconfig",  "qmdestroy",

@@ -35,7 +35,7 @@ struct compute_options {
 
 struct compute_module;
 
-enum { COMPUTE_MODULES_MAX = 8 };
+enum { COMPUTE_MODULES_MAX = 16 };
 
 struct compute_agent {
     struct compute_options options;

@@ -1,0 +1,121 @@
+/* Retention of backups; see retention.h. */
+#include "pure/retention.h"
+
+#include <string.h>
+
+#include "pure/number.h"
+
+enum { DAY = 86400 };
+
+static const char *const rule_names[ATL_KEEP_RULES + 1] = {
+    "keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly", "keep-all"};
+
+bool atl_retention_keeps_all(const struct atl_retention *retention)
+{
+    for (size_t rule = 0; rule < ATL_KEEP_RULES; rule++)
+        if (retention->keep[rule] != 0)
+            return false;
+    return true;
+}
+
+/* Stores KEY=NUMBER in the slot of its rule. */
+static bool parse_item(const char *item, size_t length, uint64_t counts[ATL_KEEP_RULES + 1])
+{
+    char text[48];
+    while (length > 0 && item[length - 1] == ' ')
+        length--;
+    if (length >= sizeof text)
+        return false;
+    memcpy(text, item, length);
+    text[length] = '\0';
+    char *value = strchr(text, '=');
+    if (value == NULL)
+        return false;
+    *value++ = '\0';
+    for (size_t rule = 0; rule <= ATL_KEEP_RULES; rule++)
+        if (strcmp(text, rule_names[rule]) == 0)
+            return atl_uint_from_text(value, &counts[rule]);
+    return false;
+}
+
+enum atl_code atl_retention_parse(const char *text, struct atl_retention *ret_retention,
+                                  struct atl_error *err)
+{
+    uint64_t counts[ATL_KEEP_RULES + 1] = {0};
+    for (const char *at = text != NULL ? text + strspn(text, ", ") : ""; *at != '\0';
+         at += strspn(at, ", ")) {
+        size_t length = strcspn(at, ",");
+        if (!parse_item(at, length, counts))
+            return atl_fail(err, ATL_E_INVALID, "prune-backups", "'%.*s' is not a rule such as keep-daily=7",
+                            (int)length, at);
+        at += length;
+    }
+    memcpy(ret_retention->keep, counts, sizeof ret_retention->keep);
+    if (counts[ATL_KEEP_RULES] != 0 && !atl_retention_keeps_all(ret_retention))
+        return atl_fail(err, ATL_E_INVALID, "prune-backups", "keep-all cannot be combined with other rules");
+    return ATL_OK;
+}
+
+/* Counts the months since the year 0. The calculation starts each year in March, after the leap day. */
+static int64_t month_of(int64_t day)
+{
+    int64_t shifted = day + 719468;
+    int64_t of_era = shifted % 146097;
+    int64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
+    int64_t of_year = of_era - (365 * year + year / 4 - year / 100);
+    return (shifted / 146097 * 400 + year) * 12 + (5 * of_year + 2) / 153 + 2;
+}
+
+/* Returns a number that the backups of one period share. */
+static int64_t period_of(size_t rule, const struct atl_retained *backups, size_t index)
+{
+    int64_t time = backups[index].local_time > 0 ? backups[index].local_time : 0;
+    switch (rule) {
+    case ATL_KEEP_LAST:
+        return (int64_t)index;
+    case ATL_KEEP_HOURLY:
+        return time / 3600;
+    case ATL_KEEP_DAILY:
+        return time / DAY;
+    case ATL_KEEP_WEEKLY:
+        return (time / DAY + 3) / 7; /* day 0 was a Thursday */
+    case ATL_KEEP_MONTHLY:
+        return month_of(time / DAY);
+    default:
+        return month_of(time / DAY) / 12;
+    }
+}
+
+/*
+ * Keeps the newest backup of up to `wanted` periods, from `start` on. Returns the start for the next rule: it
+ * looks only at backups that are older than the periods covered so far.
+ */
+static size_t apply_rule(size_t rule, uint64_t wanted, struct atl_retained *backups, size_t count,
+                         size_t start)
+{
+    size_t kept = start; /* one past the oldest backup that is kept; 0: none */
+    while (kept > 0 && (backups[kept - 1].protected || !backups[kept - 1].keep))
+        kept--;
+    for (size_t i = start; i < count; i++) {
+        if (backups[i].protected ||
+            (kept > 0 && period_of(rule, backups, i) == period_of(rule, backups, kept - 1)))
+            continue;
+        if (wanted == 0)
+            return i;
+        wanted--;
+        backups[i].keep = true;
+        kept = i + 1;
+    }
+    return count;
+}
+
+void atl_retention_apply(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
+{
+    bool all = atl_retention_keeps_all(retention);
+    size_t start = 0;
+    for (size_t i = 0; i < count; i++)
+        backups[i].keep = all || backups[i].protected;
+    for (size_t rule = 0; rule < ATL_KEEP_RULES; rule++)
+        if (retention->keep[rule] != 0)
+            start = apply_rule(rule, retention->keep[rule], backups, count, start);
+}

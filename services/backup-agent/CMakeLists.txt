@@ -1,0 +1,2 @@
+# Each folder adds its own files to this target.
+atl_service(backup-agent main.c backup.c LIBS atl_store_client atl_proto)

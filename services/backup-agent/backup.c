@@ -1,0 +1,147 @@
+/* Opens the shared state and the modules of backup-agent, and starts tasks for them. */
+#include "backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/task/v1/common.msg.h"
+#include "io/random.h"
+
+static const struct backup_module *const modules[BACKUP_MODULES_MAX + 1] = {
+    NULL,
+};
+
+enum { TASK_TYPES_MAX = 32, TASKS_RUNNING_MAX = 32 };
+
+const struct atl_task_type *backup_task_types(size_t *ret_count)
+{
+    static struct atl_task_type types[TASK_TYPES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; modules[i] != NULL; i++) {
+        for (size_t k = 0; k < modules[i]->task_count; k++) {
+            atl_assert(count < TASK_TYPES_MAX);
+            types[count++] = modules[i]->tasks[k];
+        }
+    }
+    *ret_count = count;
+    return types;
+}
+
+static void on_task_changed(const struct atl_task_info *info, void *user)
+{
+    struct backup_agent *agent = user;
+    for (size_t i = 0; i < agent->module_count; i++)
+        if (modules[i]->task_changed != NULL)
+            modules[i]->task_changed(agent->module_states[i], info);
+}
+
+static void on_tree_batch(void *user)
+{
+    struct backup_agent *agent = user;
+    atl_edits_on_cache_update(agent->edits);
+    for (size_t i = 0; i < agent->module_count; i++)
+        if (modules[i]->tree_changed != NULL)
+            modules[i]->tree_changed(agent->module_states[i]);
+}
+
+static void open_tree(struct backup_agent *agent)
+{
+    static const char *const prefixes[] = {
+        ATL_AUTHORIZER_PREFIXES, "datacenter.cfg", "storage.cfg", "jobs.cfg",
+        "replication.cfg",       ".state/backup/", "nodes/",      NULL};
+    ATL_FREE_AT_EXIT char *dir = atl_format("%s/backup-agent", agent->program->state_dir);
+    agent->tree_cache = atl_tree_cache_open(agent->bus, prefixes);
+    agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
+    agent->cluster =
+        atl_cluster_open(&(const struct atl_cluster_options){.bus = agent->bus,
+                                                             .tree_cache = agent->tree_cache,
+                                                             .directory = agent->program->directory,
+                                                             .dir = dir});
+    agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
+    atl_tree_cache_on_batch(agent->tree_cache, on_tree_batch, agent);
+}
+
+enum atl_code backup_start(struct atl_program *program, void **ret_self, struct atl_error *err)
+{
+    struct backup_agent *agent = atl_new0(struct backup_agent);
+    *ret_self = agent;
+    agent->program = program;
+    agent->node = program->node;
+    agent->loop = program->loop;
+    agent->bus = program->bus;
+    open_tree(agent);
+    for (size_t i = 0; modules[i] != NULL; i++) {
+        enum atl_code code = modules[i]->open(agent, &agent->module_states[i], err);
+        if (code != ATL_OK)
+            return code;
+        agent->module_count++;
+    }
+    /* Opened last, because it notifies the modules of tasks that ended while the agent was down. */
+    const struct atl_tasks_options tasks = {.loop = agent->loop,
+                                            .service = program->name,
+                                            .node = agent->node,
+                                            .run_dir = program->run_dir,
+                                            .state_dir = program->state_dir,
+                                            .running_max = TASKS_RUNNING_MAX,
+                                            .on_change = on_task_changed,
+                                            .user = agent};
+    return atl_tasks_open(&tasks, &agent->tasks, err);
+}
+
+void backup_stop(void *self)
+{
+    struct backup_agent *agent = self;
+    if (agent == NULL)
+        return;
+    atl_tasks_close(&agent->tasks);
+    atl_edits_free(&agent->edits);
+    while (agent->module_count > 0) {
+        agent->module_count--;
+        modules[agent->module_count]->close(agent->module_states[agent->module_count]);
+    }
+    atl_authorizer_free(&agent->authorizer);
+    atl_cluster_close(&agent->cluster);
+    atl_tree_cache_close(&agent->tree_cache);
+    free(agent);
+}
+
+const char *backup_task_owner(struct atl_request *request)
+{
+    const struct atl_principal *principal = atl_request_principal(request);
+    if (principal->user == NULL)
+        return "root@pam";
+    if (principal->token == NULL || strchr(principal->token, '!') != NULL)
+        return principal->token != NULL ? principal->token : principal->user;
+    return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
+}
+
+void backup_task_reply(struct backup_agent *agent, struct atl_request *request, const char *type,
+                       const char *id, const ProtobufCMessage *spec)
+{
+    char upid[ATL_UPID_MAX];
+    struct atl_error error = {0};
+    const struct atl_task_start start = {.type = type,
+                                         .id = id,
+                                         .user = backup_task_owner(request),
+                                         .spec = spec,
+                                         .request_id = atl_request_id(request)};
+    if (atl_task_start(agent->tasks, &start, upid, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    reply.upid = upid;
+    atl_request_reply(request, &reply.base);
+}
+
+enum atl_code backup_task_begin(struct backup_agent *agent, const char *type, const char *id,
+                                const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
+                                struct atl_error *err)
+{
+    uint8_t request_id[ATL_REQUEST_ID_SIZE];
+    if (!atl_random_bytes(request_id, sizeof request_id))
+        return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
+    const struct atl_task_start start = {
+        .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
+    return atl_task_start(agent->tasks, &start, ret_upid, err);
+}
