@@ -103,7 +103,9 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
     job->pool_job.run = run_job;
     job->pool_job.done = on_job_done;
     struct atl_error err = {0};
-    if (storage_pool_add(job->agent->pool, &job->pool_job, &err) == ATL_OK)
+    bool is_slow = job->is_slow || (job->driver != NULL && job->driver->is_backup_server);
+    if (storage_pool_add(is_slow ? job->agent->backup_pool : job->agent->pool, &job->pool_job, &err) ==
+        ATL_OK)
         return; /* the pool now owns the job */
     job->code = err.code;
     job->err = err;
@@ -134,7 +136,12 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
     }
     if (job->code != ATL_OK)
         return job->code;
-    return storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS);
+    if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
+        job->driver->is_backup_server != storage_volume_is_snapshot(&job->volume))
+        job->code =
+            atl_fail(&job->err, ATL_E_INVALID, field, "a storage of type '%s' has no volume like '%s'",
+                     job->storage->type_name, job->volume.name);
+    return job->code;
 }
 
 struct storage_job *storage_job_of_disk(struct storage_agent *agent, struct atl_request *request,

@@ -6,6 +6,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
+#include "backup/backup.h"
 #include "storage.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -160,19 +161,20 @@ static void rpc_get_status(struct atl_request *request, const ProtobufCMessage *
 
 /* --- content --- */
 
-/*
- * In addition to access to the storage, a guest's disk or backup requires a privilege on that guest, or
- * Datastore.Allocate.
- */
-static enum atl_code may_see(struct storage_job *job, const struct storage_volume *volume,
-                             struct atl_error *err)
+bool storage_job_may_allocate(struct storage_job *job, const char *storage)
+{
+    static const char *const allocate[] = {"Datastore.Allocate", NULL};
+    return require_privilege(job, acl_path(job, storage), allocate, NULL) == ATL_OK;
+}
+
+enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
+                                  struct atl_error *err)
 {
     static const char *const disk[] = {"VM.Config.Disk", NULL};
     static const char *const backup[] = {"VM.Backup", NULL};
-    static const char *const allocate[] = {"Datastore.Allocate", NULL};
     if (volume->vmid == 0 && volume->content != STORAGE_BACKUP)
         return ATL_OK;
-    if (require_privilege(job, acl_path(job, volume->storage), allocate, NULL) == ATL_OK)
+    if (storage_job_may_allocate(job, volume->storage))
         return ATL_OK;
     const char *path = atl_arena_format(&job->arena, "/vms/%u", volume->vmid);
     return require_privilege(job, path, volume->content == STORAGE_BACKUP ? backup : disk, err);
@@ -191,6 +193,19 @@ struct content {
     struct atl_arena *arena;
 };
 
+static void add_backup_fields(Atoll__Storage__V1__ContentRow *row, const struct storage_volume *volume,
+                              const struct storage_info *info, struct atl_arena *arena)
+{
+    row->subtype = atl_arena_strdup(arena, storage_backup_kind(volume));
+    if (info->encrypted[0] != '\0')
+        row->encrypted = atl_arena_strdup(arena, info->encrypted);
+    if (info->verified[0] == '\0')
+        return;
+    row->verification = pb_storage_content_row_verification_new(arena);
+    row->verification->state = atl_arena_strdup(arena, info->verified);
+    row->verification->upid = atl_arena_strdup(arena, info->verify_upid);
+}
+
 static bool add_row(const struct storage_volume *volume, const struct storage_info *info, void *user)
 {
     struct content *content = user;
@@ -204,7 +219,7 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
     Atoll__Storage__V1__ContentRow *row = pb_storage_content_row_new(arena);
     row->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
     row->content = atl_arena_strdup(arena, storage_content_to_text(shown));
-    row->format = atl_arena_strdup(arena, storage_format_to_text(volume->format));
+    row->format = atl_arena_strdup(arena, storage_volume_format(volume));
     pb_storage_content_row_set_size(row, (int64_t)info->size_bytes);
     pb_storage_content_row_set_ctime(row, info->ctime);
     row->has_used = volume->vmid != 0 && shown != STORAGE_BACKUP;
@@ -215,6 +230,8 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
     row->protected_ = info->protected;
     if (info->notes[0] != '\0')
         row->notes = atl_arena_strdup(arena, info->notes);
+    if (shown == STORAGE_BACKUP)
+        add_backup_fields(row, volume, info, arena);
     content->volumes =
         atl_arena_grow(arena, content->volumes, content->count, &content->volume_capacity, sizeof *volume);
     content->rows =
@@ -250,7 +267,7 @@ static void on_content_listed(struct storage_job *job)
     Atoll__Storage__V1__ListContentReply *reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
     for (size_t i = 0; i < content->count; i++) {
-        if (may_see(job, &content->volumes[i], NULL) == ATL_OK)
+        if (storage_job_may_see(job, &content->volumes[i], NULL) == ATL_OK)
             reply->entry[reply->n_entry++] = content->rows[i];
     }
     qsort(reply->entry, reply->n_entry, sizeof(void *), by_volid);
@@ -337,9 +354,9 @@ static void get_volume(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
     Atoll__Storage__V1__GetVolumeReply *reply = pb_storage_get_volume_reply_new(&job->arena);
-    const char *path = storage_volume_path(job->storage, &job->volume, &job->arena);
+    const char *path = job->driver->locate(job->storage, &job->volume, &job->arena).path;
     reply->path = path != NULL ? atl_arena_strdup(&job->arena, path) : NULL;
-    reply->format = atl_arena_strdup(&job->arena, storage_format_to_text(job->volume.format));
+    reply->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
     pb_storage_get_volume_reply_set_size(reply, (int64_t)info.size_bytes);
     pb_storage_get_volume_reply_set_used(reply, (int64_t)info.used_bytes);
     reply->has_protected_ = info.protected;
@@ -356,7 +373,7 @@ static void rpc_get_volume(struct atl_request *request, const ProtobufCMessage *
     if (job == NULL)
         return;
     if (storage_job_volume(job, get->storage, get->volume, "volume") == ATL_OK)
-        job->code = may_see(job, &job->volume, &job->err);
+        job->code = storage_job_may_see(job, &job->volume, &job->err);
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else
@@ -367,8 +384,12 @@ static void update_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__UpdateVolumeRequest *update = (const void *)job->input;
     bool protected = update->protected_;
-    job->code = job->driver->mark(job->storage, &job->volume, update->notes,
-                                  update->has_protected_ ? &protected : NULL, &job->err);
+    const bool *is_limited = job->extra;
+    if (update->has_protected_ && protected && job->volume.content == STORAGE_BACKUP)
+        job->code = storage_check_protected_limit(job, *is_limited);
+    if (job->code == ATL_OK)
+        job->code = job->driver->mark(job->storage, &job->volume, update->notes,
+                                      update->has_protected_ ? &protected : NULL, &job->err);
     Atoll__Task__V1__Nothing *nothing = pb_task_nothing_new(&job->arena);
     job->output = &nothing->base;
 }
@@ -379,8 +400,12 @@ static void rpc_update_volume(struct atl_request *request, const ProtobufCMessag
     struct storage_job *job = storage_job_new(user, request, input, update->node);
     if (job == NULL)
         return;
-    if (storage_job_volume(job, update->storage, update->volume, "volume") == ATL_OK)
-        job->code = may_see(job, &job->volume, &job->err);
+    bool *is_limited = atl_arena_new(&job->arena, bool);
+    job->extra = is_limited;
+    if (storage_job_volume(job, update->storage, update->volume, "volume") == ATL_OK) {
+        job->code = storage_job_may_see(job, &job->volume, &job->err);
+        *is_limited = !storage_job_may_allocate(job, job->volume.storage);
+    }
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else
@@ -392,7 +417,7 @@ static enum atl_code may_remove(struct storage_job *job)
 {
     static const char *const allocate[] = {"Datastore.Allocate", NULL};
     if (job->volume.content == STORAGE_BACKUP && job->volume.vmid != 0)
-        return may_see(job, &job->volume, &job->err);
+        return storage_job_may_see(job, &job->volume, &job->err);
     return require_privilege(job, acl_path(job, job->volume.storage), allocate, &job->err);
 }
 

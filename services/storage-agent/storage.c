@@ -8,7 +8,7 @@ enum { THREADS = 4, QUEUE_MAX = 256, COPY_THREADS = 2, COPY_QUEUE_MAX = 64, MOVE
 enum { CLONE_THREADS = 16, SNAPSHOT_THREADS = 4 };
 
 /* Removing a volume must work when the disk is full. */
-static const char *const urgent_tasks[] = {"imgdel", NULL};
+static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
 
 static void on_task_change(const struct atl_task_info *info, void *user)
 {
@@ -92,6 +92,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->move_pool = storage_pool_new(agent->loop, MOVE_THREADS, MOVE_THREADS);
     agent->clone_pool = storage_pool_new(agent->loop, CLONE_THREADS, QUEUE_MAX);
     agent->snapshot_pool = storage_pool_new(agent->loop, SNAPSHOT_THREADS, QUEUE_MAX);
+    agent->backup_pool = storage_pool_new(agent->loop, THREADS, QUEUE_MAX);
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
@@ -105,6 +106,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_snippets(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
+    storage_serve_backups(agent);
     storage_serve_check(agent);
     return ATL_OK;
 }
@@ -129,6 +131,7 @@ void storage_stop(void *self)
      * Stop the threads first, because they use the data freed below. Their requests end when the bus closes.
      */
     storage_pool_free(&agent->pool);
+    storage_pool_free(&agent->backup_pool);
     storage_copies_stop(agent->copies);
     storage_pool_free(&agent->copy_pool);
     storage_pool_free(&agent->move_pool);

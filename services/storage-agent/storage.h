@@ -35,6 +35,7 @@ struct storage_agent {
     struct storage_pool *move_pool;     /* for volumes to and from other nodes */
     struct storage_pool *clone_pool;    /* for copies of volumes, drafts and rollbacks */
     struct storage_pool *snapshot_pool; /* for snapshots while a guest stands still */
+    struct storage_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
     struct storage_uploads *uploads;
     struct storage_copies *copies;
     struct storage_pusher *pusher;
@@ -56,6 +57,7 @@ struct storage_job {
     void (*act)(struct storage_job *job);    /* in a thread: fills output, or code and err */
     void (*finish)(struct storage_job *job); /* in the loop, instead of storage_job_end(); may be NULL */
     void *extra;                             /* lives in the arena */
+    bool is_slow;                            /* runs in the backup pool */
     enum atl_code code;
     struct atl_error err;
     struct atl_errors errors;
@@ -102,6 +104,15 @@ const struct storage_use *storage_job_find_use(struct storage_job *job, bool wit
 /* Sets the job's error: ATL_E_STATE, that guest uses the volume. */
 void storage_job_in_use(struct storage_job *job, const struct storage_use *use);
 
+/*
+ * In addition to access to the storage, a guest's disk or backup requires a privilege on that guest, or
+ * Datastore.Allocate. Errors: ATL_E_DENIED.
+ */
+ATL_MUST_CHECK enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
+                                                 struct atl_error *err);
+/* True if the caller has Datastore.Allocate on the storage. */
+bool storage_job_may_allocate(struct storage_job *job, const char *storage);
+
 /* Adds the warnings about storage.cfg to the answer, if the caller may see all storages. */
 void storage_job_warn(struct storage_job *job);
 
@@ -117,7 +128,8 @@ const char *storage_address(const struct storage_agent *agent);
 void storage_serve_snippets(struct storage_agent *agent); /* rpc_snippet.c */
 void storage_serve_storage(struct storage_agent *agent);
 void storage_serve_volumes(struct storage_agent *agent);
-void storage_serve_check(struct storage_agent *agent); /* rpc_check.c */
+void storage_serve_backups(struct storage_agent *agent); /* backup/rpc_places.c */
+void storage_serve_check(struct storage_agent *agent);   /* rpc_check.c */
 
 void storage_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user);
@@ -160,6 +172,16 @@ void storage_pusher_task(struct storage_pusher *pusher, const struct atl_task_in
 /* The task types (task_volume.c). */
 extern const struct atl_task_type storage_task_types[];
 extern const size_t storage_task_type_count;
+
+/* The storage that a worker acts on. */
+struct storage_target {
+    struct storage_config config;
+    const struct storage_definition *storage;
+    const struct storage_driver *driver;
+};
+ATL_MUST_CHECK enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg,
+                                                 const char *storage, struct atl_arena *arena,
+                                                 struct storage_target *ret_target, struct atl_error *err);
 
 /* Starts a task for the request's user. Errors: as atl_task_start(). */
 ATL_MUST_CHECK enum atl_code storage_task_begin(struct storage_agent *agent, struct atl_request *request,

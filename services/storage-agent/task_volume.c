@@ -6,18 +6,15 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/job.pb-c.h"
+#include "backup/backup.h"
 #include "source.h"
 #include "storage.h"
 
-struct target {
-    struct storage_config config;
-    const struct storage_definition *storage;
-    const struct storage_driver *driver;
-};
-
-static enum atl_code find_target(const char *storage_cfg, const char *storage, struct atl_arena *arena,
-                                 struct target *ret_target, struct atl_error *err)
+enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,
+                                  struct atl_arena *arena, struct storage_target *ret_target,
+                                  struct atl_error *err)
 {
+    storage_driver_set_node(atl_task_node(task));
     enum atl_code code =
         storage_config_read(storage_cfg, strlen(storage_cfg), arena, &ret_target->config, err);
     if (code == ATL_OK)
@@ -38,12 +35,11 @@ static enum atl_code remove_volume(struct atl_task *task, const uint8_t *spec, s
     if (job == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     struct storage_volume volume;
-    struct target target;
+    struct storage_target target;
     bool was_there = false;
-    storage_driver_set_node(atl_task_node(task));
     enum atl_code code = storage_volume_parse(job->volid, "volume", &volume, err);
     if (code == ATL_OK)
-        code = find_target(job->storage_cfg, volume.storage, &arena, &target, err);
+        code = storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err);
     if (code == ATL_OK)
         code = target.driver->remove(target.storage, &volume, &was_there, err);
     if (code == ATL_OK)
@@ -128,12 +124,11 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     const Atoll__Storage__V1__CopyJob *job = atoll__storage__v1__copy_job__unpack(&allocator, size, spec);
     if (job == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
-    struct target target;
+    struct storage_target target;
     struct storage_slot slot = {.fd = -1};
     (void)atl_copy(slot.folder, sizeof slot.folder, job->folder);
     (void)atl_copy(slot.temporary, sizeof slot.temporary, job->temporary);
-    storage_driver_set_node(atl_task_node(task));
-    enum atl_code code = find_target(job->storage_cfg, job->storage, &arena, &target, err);
+    enum atl_code code = storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err);
     if (code != ATL_OK)
         return code;
     code = storage_volume_parse_name(job->volume, "filename", &slot.volume, err);
@@ -155,5 +150,6 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     return code;
 }
 
-const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume}, {"imgcopy", copy_file}};
+const struct atl_task_type storage_task_types[] = {
+    {"imgdel", remove_volume}, {"imgcopy", copy_file}, {"prunebackups", storage_prune_task}};
 const size_t storage_task_type_count = ATL_COUNT(storage_task_types);

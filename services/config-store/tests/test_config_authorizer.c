@@ -233,7 +233,7 @@ static const char *const table[][2] = {
     {"* " STORAGE "/snippets/*", "PVE@(Admin|DatastoreAdmin)"},
     {"* /storage*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET " STORAGE "*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
-    {"* " STORAGE "/content*", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},
+    {"* " STORAGE "/@(content*|prunebackups)", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},
     {"* " STORAGE "*", "PVE@(Admin|DatastoreAdmin)"},
     {"* " GUEST "/{vmid}/agent/@(get-*|info|ping|network-get-interfaces|fsfreeze-status)",
      "PVE@(Admin|VMAdmin|VMUser|Auditor)"},

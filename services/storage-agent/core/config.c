@@ -144,6 +144,8 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
     storage->contents = config->content != NULL ? storage_content_bits(config->content, &wrong, arena)
                         : type != NULL          ? type->default_contents
                                                 : 0;
+    if (type != NULL)
+        storage->contents &= type->contents;
     storage->content_text =
         config->content != NULL ? config->content : content_list(storage->contents, arena);
     storage->shared = (type != NULL && type->shared) || (config->has_shared && config->shared);
@@ -164,10 +166,15 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
         (void)storage_dirs_read(config->content_dirs, storage->dirs, arena);
 }
 
+const Atoll__Storage__V1__Config *storage_settings(const struct storage_definition *storage)
+{
+    static const Atoll__Storage__V1__Config no_settings = ATOLL__STORAGE__V1__CONFIG__INIT;
+    return storage->entry->config != NULL ? storage->entry->config : &no_settings;
+}
+
 enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
                                   struct storage_config *ret_config, struct atl_error *err)
 {
-    static const Atoll__Storage__V1__Config no_settings = ATOLL__STORAGE__V1__CONFIG__INIT;
     struct storage_config config = {0};
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     enum atl_code code = ATL_OK;
@@ -185,7 +192,7 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
         storage->id = entry->storage != NULL ? entry->storage : "";
         storage->type_name = entry->type != NULL ? entry->type : "";
         storage->type = storage_type_find(storage->type_name);
-        apply_settings(storage, entry->config != NULL ? entry->config : &no_settings, arena);
+        apply_settings(storage, storage_settings(storage), arena);
     }
     config.text = atl_text_decode(text != NULL ? text : "", length, arena, NULL);
     atl_digest(text != NULL ? text : "", length, config.digest);
@@ -243,6 +250,8 @@ uint64_t storage_bandwidth_limit(const struct storage_definition *storage, enum 
         kib_s = limits->clone;
     if (transfer == STORAGE_MIGRATING && limits->has_migration)
         kib_s = limits->migration;
+    if (transfer == STORAGE_RESTORING && limits->has_restore)
+        kib_s = limits->restore;
     if (!(kib_s > 0 && kib_s < UINT32_MAX))
         return limit_bytes_s;
     uint64_t own = kib_s < 1 ? 1024 : (uint64_t)(kib_s * 1024);

@@ -40,6 +40,15 @@ struct storage_type {
 /* NULL: no such type. */
 const struct storage_type *storage_type_find(const char *name);
 
+/* The files of a storage in priv/storage/. Each text may be NULL. */
+struct storage_secrets {
+    const char *password;
+    const char *key;           /* the key file for new backups */
+    const char *master_pubkey; /* PEM */
+    const char **old_keys;     /* key files that were replaced or removed */
+    size_t old_key_count;
+};
+
 /* One storage with defaults filled in. */
 struct storage_definition {
     const char *id;
@@ -58,6 +67,7 @@ struct storage_definition {
     const char *dirs[STORAGE_CONTENTS]; /* folder of each content below path; NULL: none */
     const char *nodes;                  /* list, or NULL: all */
     const Atoll__Storage__V1__Entry *entry;
+    struct storage_secrets secrets; /* empty after storage_config_read(); see secrets.h */
 };
 
 struct storage_config {
@@ -89,7 +99,11 @@ ATL_MUST_CHECK enum atl_code storage_config_require(const struct storage_config 
 bool storage_is_on_node(const struct storage_definition *storage, const char *node);
 bool storage_supports_content(const struct storage_definition *storage, enum storage_content content);
 
-enum storage_transfer { STORAGE_CLONING, STORAGE_MIGRATING }; /* an import counts as a clone */
+enum storage_transfer {
+    STORAGE_CLONING,
+    STORAGE_MIGRATING,
+    STORAGE_RESTORING
+}; /* an import counts as a clone */
 
 /* The lower of limit_bytes_s and the storage's bwlimit, in bytes/s. 0 means no limit. storage may be NULL. */
 uint64_t storage_bandwidth_limit(const struct storage_definition *storage, enum storage_transfer transfer,
@@ -123,6 +137,9 @@ ATL_MUST_CHECK enum atl_code storage_config_change(const struct storage_config *
                                                    const struct storage_change *change);
 ATL_MUST_CHECK enum atl_code storage_config_remove(const struct storage_config *config, const char *id,
                                                    const struct storage_change *change);
+
+/* Returns the storage's settings; they are empty if the section has none. */
+const Atoll__Storage__V1__Config *storage_settings(const struct storage_definition *storage);
 
 /* Returns the entry for the API, with `content` always set. The codec hides secrets. */
 Atoll__Storage__V1__Entry *storage_api_entry(const struct storage_definition *storage, const char *digest,

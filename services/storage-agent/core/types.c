@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.msg.h"
+#include "core/prune.h"
 #include "pure/lines.h"
 #include "pure/utf8.h"
 
@@ -132,6 +133,11 @@ static void check_values(const struct storage_type *type, const Atoll__Storage__
         (!storage_format_from_text(config->format, &format) || (type->formats & BIT(format)) == 0))
         atl_errors_add(errors, "format", "storage type '%s' cannot create volumes of format '%s'", type->name,
                        config->format);
+    struct atl_retention retention;
+    struct atl_error error = {0};
+    if (atl_retention_parse(storage_retention_text(config->prune_backups, arena), &retention, &error) !=
+        ATL_OK)
+        atl_errors_add(errors, "prune-backups", "%s", error.text);
     const char *mountpoint = NULL;
     bool clear = config->is_mountpoint == NULL ||
                  storage_mountpoint_read(config->is_mountpoint, NULL, arena, &mountpoint);

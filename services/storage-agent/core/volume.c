@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/archive_name.h"
 #include "pure/utf8.h"
 
 static const char *const content_texts[STORAGE_CONTENTS] = {
@@ -20,6 +21,7 @@ static const char *const format_texts[STORAGE_FORMATS] = {
     [STORAGE_OVF] = "ovf",       [STORAGE_SNIPPET] = "snippet", [STORAGE_VDI] = "vdi",
     [STORAGE_VHD] = "vhd",       [STORAGE_VHDX] = "vhdx",       [STORAGE_GZIP] = "gzip",
     [STORAGE_XZ] = "xz",         [STORAGE_ZSTD] = "zstd",       [STORAGE_BZIP2] = "bzip2",
+    [STORAGE_PBS_VM] = "pbs-vm", [STORAGE_PBS_CT] = "pbs-ct",
 };
 
 /* The file extensions of each content type and their formats. Longer matches come first. */
@@ -44,6 +46,7 @@ static const struct ending {
     {".tgz", STORAGE_BACKUP, STORAGE_TGZ},      {".tar.zst", STORAGE_BACKUP, STORAGE_TZST},
     {".tar", STORAGE_BACKUP, STORAGE_TAR},      {".vma.zst", STORAGE_BACKUP, STORAGE_VMA},
     {".vma.gz", STORAGE_BACKUP, STORAGE_VMA},   {".vma", STORAGE_BACKUP, STORAGE_VMA},
+    {".vma.lzo", STORAGE_BACKUP, STORAGE_VMA},  {".tar.lzo", STORAGE_BACKUP, STORAGE_TAR},
     {"", STORAGE_SNIPPETS, STORAGE_SNIPPET},
 };
 
@@ -225,10 +228,52 @@ static bool parse_disk(const char *name, struct storage_volume *ret_volume)
     return true;
 }
 
+/* Parses "backup/vm/100/2026-01-31T11:00:00Z". */
+static bool parse_snapshot(const char *name, struct storage_volume *ret_volume)
+{
+    static const char time_form[] = "0000-00-00T00:00:00Z";
+    bool is_vm = strncmp(name, "backup/vm/", 10) == 0;
+    struct storage_volume volume = {.content = STORAGE_BACKUP,
+                                    .format = is_vm ? STORAGE_PBS_VM : STORAGE_PBS_CT};
+    if (!is_vm && strncmp(name, "backup/ct/", 10) != 0)
+        return false;
+    size_t used = parse_vmid(name + 10, &volume.vmid);
+    if (used == 0 || name[10 + used] != '/')
+        return false;
+    const char *time = name + 11 + used;
+    for (size_t i = 0; i < sizeof time_form; i++)
+        if (time_form[i] == '0' ? !is_digit(time[i]) : time[i] != time_form[i])
+            return false;
+    (void)atl_copy(volume.name, sizeof volume.name, name);
+    (void)atl_copy(volume.file, sizeof volume.file, time);
+    *ret_volume = volume;
+    return true;
+}
+
+bool storage_volume_is_snapshot(const struct storage_volume *volume)
+{
+    return volume->format == STORAGE_PBS_VM || volume->format == STORAGE_PBS_CT;
+}
+
+const char *storage_backup_kind(const struct storage_volume *volume)
+{
+    return volume->format == STORAGE_VMA || volume->format == STORAGE_PBS_VM ? "qemu" : "lxc";
+}
+
+const char *storage_volume_format(const struct storage_volume *volume)
+{
+    struct atl_archive_name name;
+    if (volume->content == STORAGE_BACKUP && atl_archive_name_parse(volume->file, &name))
+        return name.format;
+    return storage_format_to_text(volume->format);
+}
+
 static bool parse_name(const char *name, struct storage_volume *ret_volume)
 {
     static const enum storage_content foldered[] = {STORAGE_ISO, STORAGE_VZTMPL, STORAGE_SNIPPETS,
                                                     STORAGE_IMPORT, STORAGE_BACKUP};
+    if (parse_snapshot(name, ret_volume))
+        return true;
     for (size_t i = 0; i < ATL_COUNT(foldered); i++) {
         const char *folder = storage_content_to_text(foldered[i]);
         size_t length = strlen(folder);

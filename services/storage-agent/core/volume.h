@@ -5,6 +5,7 @@
  *     100/vm-100-disk-0.qcow2    a disk (base-...: template disk; subvol-100-disk-0.subvol: folder)
  *     90/base-90-disk-0.qcow2/100/vm-100-disk-0.qcow2    a linked clone with its base volume
  *     iso/debian.iso  vztmpl/x.tar.zst  snippets/x.yaml  import/x.qcow2  backup/vzdump-qemu-100-...
+ *     backup/vm/100/2026-01-31T11:00:00Z    a snapshot in a backup store; `ct` for a container
  * The path of an accepted id always stays inside its content folder.
  */
 #ifndef STORAGE_CORE_VOLUME_H
@@ -47,6 +48,8 @@ enum storage_format {
     STORAGE_XZ,
     STORAGE_ZSTD,
     STORAGE_BZIP2,
+    STORAGE_PBS_VM,
+    STORAGE_PBS_CT,
     STORAGE_FORMATS,
 };
 
@@ -97,6 +100,13 @@ const char *storage_volume_to_text(const struct storage_volume *volume, struct a
  */
 bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const char *file,
                             struct storage_volume *ret_volume);
+
+/* True for a snapshot in a backup store. Its `file` is its time. */
+bool storage_volume_is_snapshot(const struct storage_volume *volume);
+/* Return a backup's kind of guest ("qemu", "lxc"), and the format that the API shows ("vma.zst", "pbs-vm").
+ */
+const char *storage_backup_kind(const struct storage_volume *volume);
+const char *storage_volume_format(const struct storage_volume *volume);
 
 /* Names the base volume that a disk becomes. Errors: ATL_E_INVALID a linked clone, or an unusual name. */
 ATL_MUST_CHECK enum atl_code storage_volume_as_base(const struct storage_volume *volume,

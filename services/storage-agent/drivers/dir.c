@@ -183,8 +183,10 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
         else
             info.size_bytes = image.size_bytes;
     }
-    if (volume->content == STORAGE_BACKUP)
+    if (volume->content == STORAGE_BACKUP) {
         dir_read_marks(folder, volume, &info);
+        info.ctime = dir_backup_time(volume, st.st_mtim.tv_sec);
+    }
     *ret_info = info;
     return ATL_OK;
 }
@@ -322,5 +324,8 @@ const struct storage_driver storage_driver_dir = {
     .open_source = dir_open_source,
     .check_copy = dir_check_copy,
     .mark = dir_mark,
+    .plan_backup = dir_plan_backup,
+    .place_backup = dir_place_backup,
+    .write_log = dir_write_log,
     .sweep = dir_sweep,
 };

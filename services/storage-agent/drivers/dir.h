@@ -69,6 +69,19 @@ void dir_read_marks(int folder, const struct storage_volume *volume, struct stor
 enum atl_code dir_find_disk(int folder, const struct storage_plan *plan, uint32_t from, uint32_t *ret_disk,
                             struct atl_error *err);
 
+/* dir_backup.c */
+enum atl_code dir_plan_backup(const struct storage_definition *storage,
+                              const Atoll__Backup__V1__PlanRequest *plan, struct storage_volume *ret_volume,
+                              struct atl_error *err);
+enum atl_code dir_place_backup(const struct storage_definition *storage, const struct storage_volume *volume,
+                               const struct storage_info *info, struct atl_arena *arena,
+                               Atoll__Backup__V1__BackupPlace *place, struct atl_error *err);
+enum atl_code dir_write_log(const struct storage_definition *storage, const struct storage_volume *volume,
+                            const void *bytes, size_t size, struct atl_error *err);
+void dir_remove_log(int folder, const struct storage_volume *volume);
+/* Returns the time in the name of an archive, or `fallback`. */
+int64_t dir_backup_time(const struct storage_volume *volume, int64_t fallback);
+
 /* dir_snapshot.c */
 enum atl_code dir_snapshot(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err);
 enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err);

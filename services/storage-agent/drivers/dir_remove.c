@@ -200,6 +200,7 @@ static enum atl_code remove_file(int folder, const struct storage_volume *volume
             return atl_fail(err, ATL_E_STATE, NULL, "cannot remove protected archive '%s'", volume->name);
         sidecar_name(name, sizeof name, volume, "notes");
         (void)unlinkat(folder, name, 0); /* most backups have no notes */
+        dir_remove_log(folder, volume);
     }
     if (unlinkat(folder, volume->file, 0) < 0 && errno != ENOENT)
         return dir_fail(err, "cannot remove", volume->name);
@@ -277,6 +278,9 @@ void dir_sweep(const struct storage_definition *storage)
     if (dir_open_root(storage, &root, NULL) != ATL_OK)
         return;
     sweep_folder(root);
+    ATL_CLOSE_AT_EXIT int dump = -1;
+    if (dir_open_folder(root, storage->dirs[STORAGE_BACKUP], false, &dump, NULL) == ATL_OK)
+        sweep_folder(dump);
     if (dir_open_folder(root, storage->dirs[STORAGE_IMAGES], false, &images, NULL) != ATL_OK)
         return;
     DIR *stream = dir_stream(images);

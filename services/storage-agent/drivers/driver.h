@@ -8,6 +8,7 @@
 #ifndef STORAGE_DRIVERS_DRIVER_H
 #define STORAGE_DRIVERS_DRIVER_H
 
+#include "atoll/backup/v1/place.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
 #include "io/fs.h"
@@ -31,6 +32,10 @@ struct storage_info {
     int64_t ctime;       /* wall clock, seconds */
     bool protected;
     char notes[1024]; /* empty except for backups */
+    /* Backups in a store; each is empty if it does not apply. */
+    char encrypted[96]; /* fingerprint of the key, or "1" */
+    char verified[16];  /* "ok" or "failed" */
+    char verify_upid[256];
 };
 
 /* A volume being created. Its name is reserved, but its data becomes visible only with the commit. */
@@ -76,6 +81,11 @@ struct storage_source {
 
 struct storage_driver {
     const char *type;
+    /*
+     * It asks a backup server and holds only snapshots (storage_volume_is_snapshot()). Such a driver lacks
+     * the functions that create or change disks and files.
+     */
+    bool is_backup_server;
     /*
      * Creates missing folders if the storage is configured to.
      * Errors: ATL_E_STATE "storage 'x' is not active: ..."
@@ -155,6 +165,18 @@ struct storage_driver {
     /* Sets the notes and protection of a backup. NULL keeps the current value. */
     enum atl_code (*mark)(const struct storage_definition *storage, const struct storage_volume *volume,
                           const char *notes, const bool *protected, struct atl_error *err);
+    /* Names a new backup and creates its folder. */
+    enum atl_code (*plan_backup)(const struct storage_definition *storage,
+                                 const Atoll__Backup__V1__PlanRequest *plan,
+                                 struct storage_volume *ret_volume, struct atl_error *err);
+    /* Sets `path` or `repository`, in the arena. info is NULL for a new backup. Does not block. */
+    enum atl_code (*place_backup)(const struct storage_definition *storage,
+                                  const struct storage_volume *volume, const struct storage_info *info,
+                                  struct atl_arena *arena, Atoll__Backup__V1__BackupPlace *place,
+                                  struct atl_error *err);
+    /* Stores the log of a backup. */
+    enum atl_code (*write_log)(const struct storage_definition *storage, const struct storage_volume *volume,
+                               const void *bytes, size_t size, struct atl_error *err);
     /* Removes the temporary files that a killed agent of this node left behind. */
     void (*sweep)(const struct storage_definition *storage);
 };

@@ -1,0 +1,38 @@
+/* Backups on the storages of this node. All functions that take a driver or fill a job block. */
+#ifndef STORAGE_BACKUP_BACKUP_H
+#define STORAGE_BACKUP_BACKUP_H
+
+#include "core/prune.h"
+#include "storage.h"
+
+struct storage_backups {
+    /* The caller sets these. */
+    const struct storage_definition *storage;
+    const struct storage_driver *driver;
+    const char *kind; /* NULL: both */
+    uint32_t vmid;    /* 0: all guests */
+    struct atl_arena *arena;
+
+    struct storage_backup *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* Lists the backups by guest, newest first, and marks them for the retention (NULL keeps all). */
+ATL_MUST_CHECK enum atl_code storage_backups_list(struct storage_backups *backups, const char *retention,
+                                                  struct atl_error *err);
+ATL_MUST_CHECK enum atl_code storage_backups_remove(const struct storage_backups *backups,
+                                                    const struct storage_backup *backup,
+                                                    struct atl_error *err);
+
+/*
+ * Checks that the job's volume can be protected without exceeding max-protected-backups. is_limited: the user
+ * lacks Datastore.Allocate, so the default is 5. Errors: ATL_E_LIMIT.
+ */
+ATL_MUST_CHECK enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited);
+
+void storage_serve_pruning(struct storage_agent *agent); /* rpc_prune.c */
+atl_task_fn storage_prune_task;
+atl_handler_fn storage_rpc_give_folder; /* store_folder.c */
+
+#endif

@@ -1,0 +1,84 @@
+/* Lists and removes the backups of a storage through its driver. */
+#include <string.h>
+#include <time.h>
+
+#include "backup/backup.h"
+#include "pure/archive_name.h"
+
+enum { PROTECTED_DEFAULT = 5 };
+
+static bool add_backup(const struct storage_volume *volume, const struct storage_info *info, void *user)
+{
+    struct storage_backups *backups = user;
+    struct storage_backup backup = {.kind = storage_backup_kind(volume),
+                                    .vmid = volume->vmid,
+                                    .time = info->ctime,
+                                    .size_bytes = info->size_bytes};
+    if ((backups->vmid != 0 && backups->vmid != backup.vmid) ||
+        (backups->kind != NULL && strcmp(backups->kind, backup.kind) != 0))
+        return true;
+    struct tm local;
+    struct atl_archive_name name;
+    time_t when = (time_t)info->ctime;
+    backup.volid = storage_volume_to_text(volume, backups->arena);
+    backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
+    if (info->protected)
+        backup.mark = STORAGE_PROTECTED;
+    else if (!storage_volume_is_snapshot(volume) &&
+             !(atl_archive_name_parse(volume->file, &name) && name.standard))
+        backup.mark = STORAGE_RENAMED;
+    backups->items =
+        atl_arena_grow(backups->arena, backups->items, backups->count, &backups->capacity, sizeof backup);
+    backups->items[backups->count++] = backup;
+    return true;
+}
+
+enum atl_code storage_backups_list(struct storage_backups *backups, const char *retention,
+                                   struct atl_error *err)
+{
+    struct atl_retention rules;
+    enum atl_code code = atl_retention_parse(retention, &rules, err);
+    if (code == ATL_OK)
+        code = backups->driver->activate(backups->storage, err);
+    if (code == ATL_OK)
+        code =
+            backups->driver->list(backups->storage, STORAGE_BACKUP, backups->vmid, add_backup, backups, err);
+    if (code == ATL_OK)
+        storage_prune_mark(&rules, backups->items, backups->count);
+    return code;
+}
+
+enum atl_code storage_backups_remove(const struct storage_backups *backups,
+                                     const struct storage_backup *backup, struct atl_error *err)
+{
+    struct storage_volume volume;
+    bool existed = false;
+    enum atl_code code = storage_volume_parse(backup->volid, NULL, &volume, err);
+    return code == ATL_OK ? backups->driver->remove(backups->storage, &volume, &existed, err) : code;
+}
+
+enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited)
+{
+    const Atoll__Storage__V1__Config *settings = storage_settings(job->storage);
+    int64_t limit = is_limited ? PROTECTED_DEFAULT : -1;
+    if (settings->has_max_protected_backups)
+        limit = settings->max_protected_backups;
+    if (limit < 0 || job->volume.vmid == 0)
+        return ATL_OK;
+    struct storage_backups backups = {
+        .storage = job->storage, .driver = job->driver, .vmid = job->volume.vmid, .arena = &job->arena};
+    enum atl_code code = storage_backups_list(&backups, NULL, &job->err);
+    const char *volid = storage_volume_to_text(&job->volume, &job->arena);
+    int64_t count = 0;
+    for (size_t i = 0; i < backups.count; i++) {
+        if (backups.items[i].mark == STORAGE_PROTECTED && strcmp(backups.items[i].volid, volid) == 0)
+            return code;
+        count += backups.items[i].mark == STORAGE_PROTECTED;
+    }
+    if (code != ATL_OK || count < limit)
+        return code;
+    return atl_fail(&job->err, ATL_E_LIMIT, "protected",
+                    "guest %" PRIu32 " already has %" PRId64
+                    " protected backups on storage '%s'; max-protected-backups is %" PRId64,
+                    job->volume.vmid, count, job->storage->id, limit);
+}

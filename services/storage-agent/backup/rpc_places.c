@@ -1,0 +1,213 @@
+/* The service BackupPlaces, for compute-agent and backup-agent. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/backup/v1/place.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "backup/backup.h"
+
+enum { LOG_MAX = 4 << 20 };
+
+static void submit(struct storage_job *job, void (*act)(struct storage_job *job))
+{
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        storage_job_submit(job, act);
+}
+
+static void submit_on_storage(struct storage_job *job, const char *storage,
+                              void (*act)(struct storage_job *job))
+{
+    job->code = storage_job_storage(job, storage, STORAGE_BACKUP);
+    submit(job, act);
+}
+
+static void submit_on_backup(struct storage_job *job, const char *volid, void (*act)(struct storage_job *job))
+{
+    if (storage_job_volume(job, NULL, volid, "archive") == ATL_OK && job->volume.content != STORAGE_BACKUP)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "archive", "'%s' is not a backup", volid);
+    submit(job, act);
+}
+
+/* --- Plan and Locate --- */
+
+static void describe_place(struct storage_job *job, const struct storage_info *info, int64_t time)
+{
+    Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(&job->arena);
+    place->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
+    place->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
+    place->kind = atl_arena_strdup(&job->arena, storage_backup_kind(&job->volume));
+    pb_backup_backup_place_set_time(place, time);
+    if (job->volume.vmid != 0)
+        pb_backup_backup_place_set_vmid(place, job->volume.vmid);
+    if (info != NULL)
+        pb_backup_backup_place_set_size(place, info->size_bytes);
+    uint64_t limit = storage_bandwidth_limit(job->storage, STORAGE_RESTORING, 0);
+    if (limit != 0)
+        pb_backup_backup_place_set_restore_bwlimit(place, (double)limit / 1024);
+    job->code = job->driver->place_backup(job->storage, &job->volume, info, &job->arena, place, &job->err);
+    job->output = &place->base;
+}
+
+/* backup-agent may hold the encrypted data, so it must not have the key. */
+static void answer_place(struct storage_job *job)
+{
+    Atoll__Backup__V1__BackupPlace *place = (void *)job->output;
+    if (job->code == ATL_OK && place->repository != NULL &&
+        strcmp(atl_request_principal(job->request)->service, "compute-agent") != 0)
+        place->repository->key = NULL;
+    storage_job_end(job);
+}
+
+static void plan_backup(struct storage_job *job)
+{
+    const Atoll__Backup__V1__PlanRequest *plan = (const void *)job->input;
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = job->driver->plan_backup(job->storage, plan, &job->volume, &job->err);
+    if (job->code == ATL_OK)
+        describe_place(job, NULL, plan->time);
+}
+
+static void handle_plan(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    job->finish = answer_place;
+    submit_on_storage(job, ((const Atoll__Backup__V1__PlanRequest *)input)->storage, plan_backup);
+}
+
+static void locate_backup(struct storage_job *job)
+{
+    struct storage_info info;
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = job->driver->inspect(job->storage, &job->volume, &info, &job->err);
+    if (job->code == ATL_OK)
+        describe_place(job, &info, info.ctime);
+}
+
+static void handle_locate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    job->finish = answer_place;
+    submit_on_backup(job, ((const Atoll__Backup__V1__LocateRequest *)input)->volid, locate_backup);
+}
+
+/* --- ListBackups and PruneGuest --- */
+
+static int newest_first(const void *a, const void *b)
+{
+    const Atoll__Backup__V1__Backup *const *left = a;
+    const Atoll__Backup__V1__Backup *const *right = b;
+    if ((*left)->time != (*right)->time)
+        return (*left)->time > (*right)->time ? -1 : 1;
+    return strcmp((*left)->volid, (*right)->volid);
+}
+
+static void answer_backups(struct storage_job *job, const struct storage_backups *backups, bool only_removed)
+{
+    Atoll__Backup__V1__ListBackupsReply *reply = pb_backup_list_backups_reply_new(&job->arena);
+    reply->backup = atl_arena_array(&job->arena, Atoll__Backup__V1__Backup *, backups->count + 1);
+    for (size_t i = 0; i < backups->count; i++) {
+        const struct storage_backup *backup = &backups->items[i];
+        if (only_removed && backup->mark != STORAGE_REMOVE)
+            continue;
+        Atoll__Backup__V1__Backup *row = pb_backup_backup_new(&job->arena);
+        row->volid = atl_arena_strdup(&job->arena, backup->volid);
+        row->kind = atl_arena_strdup(&job->arena, backup->kind);
+        if (backup->vmid != 0)
+            pb_backup_backup_set_vmid(row, backup->vmid);
+        pb_backup_backup_set_time(row, backup->time);
+        pb_backup_backup_set_size(row, backup->size_bytes);
+        row->has_protected_ = row->protected_ = backup->mark == STORAGE_PROTECTED;
+        reply->backup[reply->n_backup++] = row;
+    }
+    qsort(reply->backup, reply->n_backup, sizeof(void *), newest_first);
+    job->output = &reply->base;
+}
+
+static void list_backups(struct storage_job *job)
+{
+    const Atoll__Backup__V1__ListBackupsRequest *list = (const void *)job->input;
+    struct storage_backups backups = {
+        .storage = job->storage, .driver = job->driver, .vmid = list->vmid, .arena = &job->arena};
+    job->code = storage_backups_list(&backups, NULL, &job->err);
+    answer_backups(job, &backups, false);
+}
+
+static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job != NULL)
+        submit_on_storage(job, ((const Atoll__Backup__V1__ListBackupsRequest *)input)->storage, list_backups);
+}
+
+static void prune_guest(struct storage_job *job)
+{
+    const Atoll__Backup__V1__PruneGuestRequest *prune = (const void *)job->input;
+    struct storage_backups backups = {.storage = job->storage,
+                                      .driver = job->driver,
+                                      .kind = prune->kind,
+                                      .vmid = prune->vmid,
+                                      .arena = &job->arena};
+    const char *retention =
+        prune->retention != NULL
+            ? prune->retention
+            : storage_retention_text(storage_settings(job->storage)->prune_backups, &job->arena);
+    job->code = storage_backups_list(&backups, retention, &job->err);
+    for (size_t i = 0; i < backups.count && job->code == ATL_OK; i++)
+        if (backups.items[i].mark == STORAGE_REMOVE)
+            job->code = storage_backups_remove(&backups, &backups.items[i], &job->err);
+    answer_backups(job, &backups, true);
+}
+
+static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    job->is_slow = true;
+    submit_on_storage(job, ((const Atoll__Backup__V1__PruneGuestRequest *)input)->storage, prune_guest);
+}
+
+/* --- Annotate --- */
+
+static void annotate(struct storage_job *job)
+{
+    const Atoll__Backup__V1__AnnotateRequest *marks = (const void *)job->input;
+    bool protected = marks->protected_;
+    job->output = &pb_task_nothing_new(&job->arena)->base;
+    if (marks->has_log) {
+        size_t size = marks->log.len < LOG_MAX ? marks->log.len : LOG_MAX;
+        job->code = job->driver->write_log(job->storage, &job->volume,
+                                           size > 0 ? (const void *)marks->log.data : "", size, &job->err);
+    }
+    if (job->code == ATL_OK && marks->notes != NULL)
+        job->code = job->driver->mark(job->storage, &job->volume, marks->notes, NULL, &job->err);
+    if (job->code == ATL_OK && protected)
+        job->code = storage_check_protected_limit(job, marks->limited);
+    if (job->code == ATL_OK && marks->has_protected_)
+        job->code = job->driver->mark(job->storage, &job->volume, NULL, &protected, &job->err);
+}
+
+static void handle_annotate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job != NULL)
+        submit_on_backup(job, ((const Atoll__Backup__V1__AnnotateRequest *)input)->volid, annotate);
+}
+
+void storage_serve_backups(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {
+        {"Plan", handle_plan},         {"Locate", handle_locate},    {"ListBackups", handle_list},
+        {"Annotate", handle_annotate}, {"PruneGuest", handle_prune}, {"GiveFolder", storage_rpc_give_folder},
+    };
+    atl_bus_serve(agent->bus, &atl_svc_backup_v1_BackupPlaces, handlers, ATL_COUNT(handlers), agent);
+    storage_serve_pruning(agent);
+}

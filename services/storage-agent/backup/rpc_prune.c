@@ -1,0 +1,162 @@
+/* /nodes/{node}/storage/{storage}/prunebackups: the preview, and the task that prunes. */
+#include "atoll/storage/v1/job.msg.h"
+#include "atoll/storage/v1/prune.msg.h"
+#include "backup/backup.h"
+#include "pure/codec.h"
+
+static const char *retention_of(struct storage_job *job)
+{
+    const Atoll__Storage__V1__PruneRequest *prune = (const void *)job->input;
+    return storage_retention_text(
+        prune->prune_backups != NULL ? prune->prune_backups : storage_settings(job->storage)->prune_backups,
+        &job->arena);
+}
+
+/* Returns NULL if it has failed the request. */
+static struct storage_job *begin_job(struct storage_agent *agent, struct atl_request *request,
+                                     const ProtobufCMessage *input)
+{
+    const Atoll__Storage__V1__PruneRequest *prune = (const void *)input;
+    struct atl_retention rules;
+    struct storage_job *job = storage_job_new(agent, request, input, prune->node);
+    if (job == NULL)
+        return NULL;
+    if (storage_job_storage(job, prune->storage, STORAGE_BACKUP) == ATL_OK)
+        job->code = atl_retention_parse(retention_of(job), &rules, &job->err);
+    if (job->code == ATL_OK)
+        return job;
+    storage_job_fail(job);
+    return NULL;
+}
+
+/* Without a guest, only Datastore.Allocate passes this check. */
+static enum atl_code check_guest(struct storage_job *job, uint32_t vmid, struct atl_error *err)
+{
+    struct storage_volume volume = {.content = STORAGE_BACKUP, .vmid = vmid};
+    (void)atl_copy(volume.storage, sizeof volume.storage, job->storage->id);
+    if (vmid == 0 && !storage_job_may_allocate(job, job->storage->id))
+        return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/storage/%s, Datastore.Allocate)",
+                        job->storage->id);
+    return storage_job_may_see(job, &volume, err);
+}
+
+static void list_marked(struct storage_job *job)
+{
+    job->code = storage_backups_list(job->extra, retention_of(job), &job->err);
+}
+
+static void answer_preview(struct storage_job *job)
+{
+    const struct storage_backups *backups = job->extra;
+    Atoll__Storage__V1__PreviewPruneReply *reply = pb_storage_preview_prune_reply_new(&job->arena);
+    reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__PruneRow *, backups->count + 1);
+    for (size_t i = 0; i < backups->count; i++) {
+        const struct storage_backup *backup = &backups->items[i];
+        if (check_guest(job, backup->vmid, NULL) != ATL_OK)
+            continue;
+        Atoll__Storage__V1__PruneRow *row = pb_storage_prune_row_new(&job->arena);
+        row->volid = atl_arena_strdup(&job->arena, backup->volid);
+        row->type = atl_arena_strdup(&job->arena, backup->kind);
+        row->mark = atl_arena_strdup(&job->arena, storage_mark_to_text(backup->mark));
+        pb_storage_prune_row_set_ctime(row, backup->time);
+        if (backup->vmid != 0)
+            pb_storage_prune_row_set_vmid(row, backup->vmid);
+        reply->entry[reply->n_entry++] = row;
+    }
+    job->output = &reply->base;
+    storage_job_end(job);
+}
+
+static void handle_preview(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__PruneRequest *prune = (const void *)input;
+    struct storage_job *job = begin_job(user, request, input);
+    if (job == NULL)
+        return;
+    struct storage_backups *backups = atl_arena_new(&job->arena, struct storage_backups);
+    *backups = (struct storage_backups){.storage = job->storage,
+                                        .driver = job->driver,
+                                        .kind = prune->type,
+                                        .vmid = prune->vmid,
+                                        .arena = &job->arena};
+    job->extra = backups;
+    job->finish = answer_preview;
+    storage_job_submit(job, list_marked);
+}
+
+static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__PruneRequest *prune = (const void *)input;
+    struct storage_job *job = begin_job(user, request, input);
+    if (job == NULL)
+        return;
+    job->code = check_guest(job, prune->vmid, &job->err);
+    if (job->code != ATL_OK) {
+        storage_job_fail(job);
+        return;
+    }
+    Atoll__Storage__V1__PruneJob spec = pb_storage_prune_job();
+    spec.storage_cfg = job->config.text;
+    spec.storage = prune->storage;
+    spec.retention = atl_arena_strdup(&job->arena, retention_of(job));
+    spec.kind = prune->type;
+    pb_storage_prune_job_set_vmid(&spec, prune->vmid);
+    const char *id = prune->vmid != 0
+                         ? atl_arena_format(&job->arena, "%" PRIu32 "@%s", prune->vmid, prune->storage)
+                         : prune->storage;
+    storage_task_reply(job->agent, request, "prunebackups", id, &spec.base);
+    storage_job_free(job);
+}
+
+void storage_serve_pruning(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"PreviewPrune", handle_preview}, {"Prune", handle_prune}};
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Pruning, handlers, ATL_COUNT(handlers), agent);
+}
+
+static enum atl_code remove_marked(struct atl_task *task, const struct storage_backups *backups,
+                                   struct atl_error *err)
+{
+    size_t removed = 0;
+    size_t failed = 0;
+    for (size_t i = 0; i < backups->count; i++) {
+        const struct storage_backup *backup = &backups->items[i];
+        struct atl_error error = {0};
+        if (atl_task_stopped(task))
+            return atl_fail(err, ATL_E_CANCELLED, NULL, "stopped");
+        atl_task_progress(task, (double)i / (double)backups->count, "pruning");
+        if (backup->mark != STORAGE_REMOVE)
+            continue;
+        if (storage_backups_remove(backups, backup, &error) == ATL_OK) {
+            atl_task_log(task, "removed '%s'", backup->volid);
+            removed++;
+        } else {
+            atl_task_log(task, "cannot remove '%s': %s", backup->volid, error.text);
+            failed++;
+        }
+    }
+    atl_task_log(task, "removed %zu of %zu backups", removed, backups->count);
+    return failed == 0 ? ATL_OK : atl_fail(err, ATL_E_IO, NULL, "%zu backups could not be removed", failed);
+}
+
+enum atl_code storage_prune_task(struct atl_task *task, const uint8_t *spec, size_t size,
+                                 struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Storage__V1__PruneJob *job =
+        (const void *)atl_unpack(&atl_msg_storage_v1_PruneJob, spec, size, &arena);
+    struct storage_target target;
+    if (job == NULL)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    enum atl_code code = storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err);
+    if (code != ATL_OK)
+        return code;
+    struct storage_backups backups = {.storage = target.storage,
+                                      .driver = target.driver,
+                                      .kind = job->kind,
+                                      .vmid = job->vmid,
+                                      .arena = &arena};
+    atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
+    code = storage_backups_list(&backups, job->retention, err);
+    return code == ATL_OK ? remove_marked(task, &backups, err) : code;
+}

@@ -1,0 +1,60 @@
+/* Pruning of a storage's backups; see prune.h. */
+#include "core/prune.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/storage/v1/storage.atl.h"
+#include "pure/codec.h"
+
+const char *storage_mark_to_text(enum storage_mark mark)
+{
+    static const char *const texts[] = {"keep", "remove", "protected", "renamed"};
+    return texts[mark];
+}
+
+const char *storage_retention_text(const Atoll__Storage__V1__PruneBackups *rules, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (rules != NULL)
+        atl_property_encode(&atl_msg_storage_v1_PruneBackups, &rules->base, &text);
+    return text.length > 0 ? atl_arena_strndup(arena, text.data, text.length) : "";
+}
+
+static int by_guest(const struct storage_backup *left, const struct storage_backup *right)
+{
+    if (left->vmid != right->vmid)
+        return left->vmid < right->vmid ? -1 : 1;
+    return strcmp(left->kind, right->kind);
+}
+
+static int by_guest_and_age(const void *a, const void *b)
+{
+    const struct storage_backup *left = a;
+    const struct storage_backup *right = b;
+    int order = by_guest(left, right);
+    if (order == 0 && left->time != right->time)
+        order = left->time > right->time ? -1 : 1;
+    return order != 0 ? order : strcmp(left->volid, right->volid);
+}
+
+void storage_prune_mark(const struct atl_retention *retention, struct storage_backup *backups, size_t count)
+{
+    if (count == 0)
+        return;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_retained *retained = atl_arena_array(&arena, struct atl_retained, count);
+    qsort(backups, count, sizeof *backups, by_guest_and_age);
+    for (size_t i = 0; i < count; i++)
+        retained[i] = (struct atl_retained){.local_time = backups[i].local_time,
+                                            .protected = backups[i].mark != STORAGE_KEEP};
+    for (size_t first = 0, end = 1; end <= count; end++) {
+        if (end < count && by_guest(&backups[first], &backups[end]) == 0)
+            continue;
+        atl_retention_apply(retention, retained + first, end - first);
+        first = end;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!retained[i].keep)
+            backups[i].mark = STORAGE_REMOVE;
+}

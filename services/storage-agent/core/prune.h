@@ -1,0 +1,29 @@
+/* Decides which backups of a storage pruning removes. */
+#ifndef STORAGE_CORE_PRUNE_H
+#define STORAGE_CORE_PRUNE_H
+
+#include "atoll/storage/v1/storage.pb-c.h"
+#include "pure/arena.h"
+#include "pure/retention.h"
+
+enum storage_mark { STORAGE_KEEP, STORAGE_REMOVE, STORAGE_PROTECTED, STORAGE_RENAMED };
+
+struct storage_backup {
+    const char *volid;
+    const char *kind; /* "qemu" or "lxc" */
+    uint32_t vmid;    /* 0: unknown */
+    int64_t time;
+    int64_t local_time; /* see struct atl_retained */
+    uint64_t size_bytes;
+    enum storage_mark mark; /* before storage_prune_mark(): not STORAGE_REMOVE */
+};
+
+const char *storage_mark_to_text(enum storage_mark mark);
+
+/* Returns the rules as atl_retention_parse() reads them; "" for NULL. */
+const char *storage_retention_text(const Atoll__Storage__V1__PruneBackups *rules, struct atl_arena *arena);
+
+/* Sorts the backups by guest, newest first, and marks those that the retention does not keep. */
+void storage_prune_mark(const struct atl_retention *retention, struct storage_backup *backups, size_t count);
+
+#endif

@@ -1,0 +1,13 @@
+/* Decides which folders may become backup stores. */
+#ifndef STORAGE_CORE_STORE_FOLDER_H
+#define STORAGE_CORE_STORE_FOLDER_H
+
+#include "pure/error.h"
+
+/*
+ * backup-agent's user will own the folder, so it must not be a place from which the system reads programs or
+ * settings. path is absolute and has no links. Errors: ATL_E_INVALID, for the parameter "path".
+ */
+ATL_MUST_CHECK enum atl_code storage_check_store_folder(const char *path, struct atl_error *err);
+
+#endif

@@ -1,0 +1,75 @@
+/* The dir driver: names, places and logs of backup archives. */
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "drivers/dir.h"
+#include "pure/archive_name.h"
+
+enum atl_code dir_plan_backup(const struct storage_definition *storage,
+                              const Atoll__Backup__V1__PlanRequest *plan, struct storage_volume *ret_volume,
+                              struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    struct tm local;
+    time_t when = (time_t)plan->time;
+    if (localtime_r(&when, &local) == NULL ||
+        !storage_volume_of_file(
+            STORAGE_BACKUP, 0, atl_archive_name_build(plan->kind, plan->vmid, &local, plan->compress, &arena),
+            ret_volume))
+        return atl_fail(err, ATL_E_INVALID, "time", "the time of the backup is out of range");
+    (void)atl_copy(ret_volume->storage, sizeof ret_volume->storage, storage->id);
+    return dir_open_parent(storage, ret_volume, true, &folder, err);
+}
+
+enum atl_code dir_place_backup(const struct storage_definition *storage, const struct storage_volume *volume,
+                               const struct storage_info *info, struct atl_arena *arena,
+                               Atoll__Backup__V1__BackupPlace *place, struct atl_error *err)
+{
+    (void)info;
+    const char *path = storage_volume_path(storage, volume, arena);
+    if (path == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' has no folder for backups", storage->id);
+    place->path = atl_arena_strdup(arena, path);
+    return ATL_OK;
+}
+
+int64_t dir_backup_time(const struct storage_volume *volume, int64_t fallback)
+{
+    struct atl_archive_name name;
+    return atl_archive_name_parse(volume->file, &name) && name.standard ? mktime(&name.time) : fallback;
+}
+
+static bool log_name(const struct storage_volume *volume, char ret_name[STORAGE_FILE_MAX + 4])
+{
+    struct atl_archive_name name;
+    if (!atl_archive_name_parse(volume->file, &name))
+        return false;
+    (void)snprintf(ret_name, STORAGE_FILE_MAX + 4, "%.*s.log", (int)name.stem_length, volume->file);
+    return true;
+}
+
+enum atl_code dir_write_log(const struct storage_definition *storage, const struct storage_volume *volume,
+                            const void *bytes, size_t size, struct atl_error *err)
+{
+    char name[STORAGE_FILE_MAX + 4];
+    char temporary[STORAGE_ID_MAX + 64];
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    if (!log_name(volume, name))
+        return atl_fail(err, ATL_E_INVALID, "volid", "'%s' is not an archive", volume->name);
+    enum atl_code code = dir_open_parent(storage, volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    dir_temporary_name(temporary, sizeof temporary);
+    const struct atl_fs_replace_options options = {
+        .folder_fd = &folder, .temporary = temporary, .mode = 0644};
+    return atl_fs_replace(name, bytes, size, &options, err);
+}
+
+void dir_remove_log(int folder, const struct storage_volume *volume)
+{
+    char name[STORAGE_FILE_MAX + 4];
+    if (log_name(volume, name))
+        (void)unlinkat(folder, name, 0); /* a backup may have no log */
+}
