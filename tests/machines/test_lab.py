@@ -8,7 +8,7 @@ import unittest
 
 import support_path  # noqa: F401
 from support import lab_image, manual
-from support.consoles import Screen, Terminal
+from support.console import Screen, Terminal
 from support.lab import UNITS, Lab, all_active
 from support.rest import ApiError
 from support.skips import require_root
