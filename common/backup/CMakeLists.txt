@@ -1,0 +1,2 @@
+# Blocking I/O for backups.
+add_subdirectory(format)
