@@ -1,1 +1,3 @@
 # The formats of backups. Pure.
+
+atl_core(atl_pxar catalog.c key_table.c posix_acl.c pxar_read.c pxar_write.c LIBS crypto)

@@ -1,0 +1,46 @@
+/*
+ * Writes the entries of a file archive into a folder. The archive may be hostile: no link is followed, and
+ * nothing is written outside the folder. All functions block.
+ */
+#ifndef ATL_BACKUP_EXTRACT_H
+#define ATL_BACKUP_EXTRACT_H
+
+#include "backup/format/pxar.h"
+
+struct atl_extract_options {
+    bool without_owners; /* the files belong to the caller, and lose their set-id bits */
+    bool ignore_errors;  /* skips entries that cannot be written, unless the disk is full */
+    /* Reports an entry or an attribute that was left out. May be NULL. */
+    void (*on_skipped)(const char *reason, void *user);
+    /* Reports bytes of file contents. May be NULL. */
+    void (*on_progress)(size_t size, void *user);
+    void *user;
+};
+
+/*
+ * Extracts the remaining entries of the reader. After atl_pxar_seek(), a folder's content goes directly into
+ * folder_fd, and another entry keeps its name. A hard link to a file outside the selection becomes a copy.
+ * Device nodes and extended attributes that the caller may not create are skipped. Blocks of zeros become
+ * holes. Errors: those of the reader; ATL_E_IO.
+ */
+ATL_MUST_CHECK enum atl_code atl_pxar_extract(struct atl_pxar_reader *reader, int folder_fd,
+                                              const struct atl_extract_options *options,
+                                              struct atl_error *err);
+
+/* The same for entries from another source, in any order. Errors: ATL_E_INVALID a path; ATL_E_IO. */
+struct atl_extractor;
+#define ATL_EXTRACTOR_AT_EXIT ATL_CLEANUP(atl_extractor_free)
+/* folder_fd is borrowed, and options are copied. */
+struct atl_extractor *atl_extractor_new(int folder_fd, const struct atl_extract_options *options);
+void atl_extractor_free(struct atl_extractor **extractor);
+/* Call _begin(), then _write() for the content of a file, then _end() with the same entry. */
+ATL_MUST_CHECK enum atl_code atl_extractor_begin(struct atl_extractor *extractor,
+                                                 const struct atl_pxar_entry *entry, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_extractor_write(struct atl_extractor *extractor, uint64_t offset,
+                                                 const void *bytes, size_t size, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_extractor_end(struct atl_extractor *extractor,
+                                               const struct atl_pxar_entry *entry, struct atl_error *err);
+/* Gives the folders their attributes. */
+ATL_MUST_CHECK enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_error *err);
+
+#endif
