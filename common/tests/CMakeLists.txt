@@ -48,3 +48,7 @@ atl_unit_test(test_acl test_acl.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_identity test_identity.c LIBS atl_identity)
 atl_fuzzer(fuzz_user_cfg fuzz_user_cfg.c LIBS atl_identity)
 atl_fuzzer(fuzz_identity fuzz_identity.c LIBS atl_identity)
+
+atl_fuzzer(fuzz_vma fuzz_vma.c LIBS atl_vma_image atl_os)
+atl_unit_test(test_vma_corpus corpus_main.c fuzz_vma.c LIBS atl_vma_image atl_os)
+target_compile_definitions(test_vma_corpus PRIVATE ATL_CORPUS="fuzz_vma")
