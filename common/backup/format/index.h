@@ -38,6 +38,12 @@ ATL_MUST_CHECK enum atl_code atl_pbs_index_append(struct atl_pbs_index *index,
 /* Reads an index of either kind, and checks its checksum and offsets. Errors: INVALID, LIMIT. */
 ATL_MUST_CHECK enum atl_code atl_pbs_index_decode(const void *bytes, size_t size,
                                                   struct atl_pbs_index *ret_index, struct atl_error *err);
+struct atl_pbs_file;
+/* Like atl_pbs_index_decode(), and checks the kind, the size and the csum against an entry of a manifest. */
+ATL_MUST_CHECK enum atl_code atl_pbs_index_decode_file(const struct atl_pbs_file *file,
+                                                       const struct atl_buf *bytes,
+                                                       struct atl_pbs_index *ret_index,
+                                                       struct atl_error *err);
 void atl_pbs_index_encode(const struct atl_pbs_index *index, struct atl_buf *out); /* appends */
 /* Computes the checksum that the header, the manifest and the protocol call csum. */
 struct atl_pbs_digest atl_pbs_index_csum(const struct atl_pbs_index *index);

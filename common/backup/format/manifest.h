@@ -12,6 +12,7 @@ enum { ATL_PBS_FILES_MAX = 1024 };
 
 enum atl_pbs_crypt_mode { ATL_PBS_CRYPT_NONE, ATL_PBS_CRYPT_SIGN_ONLY, ATL_PBS_CRYPT_ENCRYPT };
 const char *atl_pbs_crypt_mode_to_text(enum atl_pbs_crypt_mode mode);
+bool atl_pbs_crypt_mode_from_text(const char *text, enum atl_pbs_crypt_mode *ret_mode);
 
 struct atl_pbs_file {
     char name[ATL_PBS_NAME_SIZE];

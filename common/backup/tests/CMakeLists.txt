@@ -1,3 +1,12 @@
 
 atl_unit_test(test_pxar test_pxar.c LIBS atl_extract)
 atl_fuzzer(fuzz_pxar fuzz_pxar.c LIBS atl_pxar)
+atl_unit_test(test_pbs_formats test_pbs_formats.c LIBS atl_pbs_format)
+atl_fuzzer(fuzz_pbs_formats fuzz_pbs_formats.c LIBS atl_pbs_format)
+
+# The client library as a command, for test_pbs_client.py and the benchmarks.
+add_executable(pbs_probe pbs_probe.c)
+target_link_libraries(pbs_probe PRIVATE atl_pbs atl_flags)
+add_test(NAME unit.pbs_client COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/test_pbs_client.py)
+set_tests_properties(unit.pbs_client PROPERTIES LABELS unit TIMEOUT 300
+  ENVIRONMENT "ATL_BUILD_DIR=${CMAKE_BINARY_DIR}")

@@ -1,0 +1,41 @@
+/* Fetches and checks the chunks of one index. For the reader's files only. */
+#ifndef ATL_BACKUP_FETCH_H
+#define ATL_BACKUP_FETCH_H
+
+#include <stdatomic.h>
+
+#include "backup/format/blob.h"
+#include "backup/reader.h"
+
+struct atl_pbs_reader {
+    struct atl_pbs_source source;
+    const struct atl_pbs_key *key; /* NULL, or the address of key_value */
+    struct atl_pbs_key key_value;
+    struct atl_pbs_manifest manifest;
+    atomic_bool cancelled;
+};
+
+/* An index of a snapshot. Constant after _init. */
+struct atl_pbs_archive {
+    struct atl_pbs_reader *reader;
+    const struct atl_pbs_file *file;
+    struct atl_pbs_index index;
+    struct atl_pbs_digest zero_digest, last_zero_digest; /* fixed indexes only */
+};
+ATL_MUST_CHECK enum atl_code atl_pbs_archive_init(struct atl_pbs_archive *archive,
+                                                  struct atl_pbs_reader *reader, const char *name,
+                                                  struct atl_error *err);
+bool atl_pbs_archive_is_hole(const struct atl_pbs_archive *archive, size_t position);
+
+/* The buffers of one thread. All zero is valid. */
+struct atl_pbs_fetcher {
+    struct atl_pbs_codec *codec;
+    struct atl_buf blob;
+};
+void atl_pbs_fetcher_done(struct atl_pbs_fetcher *fetcher);
+/* Replaces the content of `data`. */
+ATL_MUST_CHECK enum atl_code atl_pbs_archive_fetch(const struct atl_pbs_archive *archive, size_t position,
+                                                   struct atl_pbs_fetcher *fetcher, struct atl_buf *data,
+                                                   struct atl_error *err);
+
+#endif

@@ -1,0 +1,128 @@
+/* Reads a whole image or stream with several threads. */
+#include <stdlib.h>
+
+#include "backup/fetch.h"
+#include "backup/format/digest_map.h"
+#include "backup/transfer.h"
+
+/* The links between the positions of equal chunks. */
+struct link {
+    uint32_t next;  /* 0: none */
+    bool is_repeat; /* the thread of an earlier position writes this one */
+};
+
+struct restore_op {
+    const struct atl_pbs_restore *restore;
+    struct atl_pbs_archive archive;
+    struct link *links;
+    atomic_size_t next;
+    size_t turn; /* in_order: the position that may be written; under the transfer's lock */
+    struct atl_pbs_throttle throttle;
+    struct atl_pbs_transfer transfer;
+};
+
+static void link_equal_chunks(struct restore_op *op)
+{
+    const struct atl_pbs_index *index = &op->archive.index;
+    struct atl_pbs_digest_map last = {0};
+    for (size_t i = 0; i < index->count; i++) {
+        if (atl_pbs_archive_is_hole(&op->archive, i))
+            continue;
+        uint32_t before = atl_pbs_digest_map_get(&last, &index->digests[i]);
+        if (before && atl_pbs_index_length(index, before - 1) == atl_pbs_index_length(index, i)) {
+            op->links[before - 1].next = (uint32_t)i;
+            op->links[i].is_repeat = true;
+        }
+        atl_pbs_digest_map_set(&last, &index->digests[i], (uint32_t)i + 1);
+    }
+    atl_pbs_digest_map_done(&last);
+}
+
+static void wait_for_turn(struct restore_op *op, size_t position)
+{
+    pthread_mutex_lock(&op->transfer.lock);
+    while (op->turn != position && !op->transfer.failed)
+        pthread_cond_wait(&op->transfer.changed, &op->transfer.lock);
+    pthread_mutex_unlock(&op->transfer.lock);
+}
+
+static void pass_turn(struct restore_op *op)
+{
+    pthread_mutex_lock(&op->transfer.lock);
+    op->turn++;
+    pthread_cond_broadcast(&op->transfer.changed);
+    pthread_mutex_unlock(&op->transfer.lock);
+}
+
+static enum atl_code write_chunk(struct restore_op *op, size_t position, const void *data,
+                                 size_t fetched_bytes, struct atl_error *err)
+{
+    const struct atl_pbs_restore *restore = op->restore;
+    const struct atl_pbs_index *index = &op->archive.index;
+    size_t size = atl_pbs_index_length(index, position);
+    if (restore->in_order)
+        wait_for_turn(op, position);
+    if (data)
+        atl_pbs_throttle_wait(&op->throttle, size, &op->archive.reader->cancelled, &op->transfer.failed);
+    enum atl_code code = atl_pbs_transfer_check(&op->transfer, err);
+    if (code == ATL_OK && op->archive.reader->cancelled)
+        code = atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
+    if (code == ATL_OK)
+        code = restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err);
+    if (code != ATL_OK)
+        return code;
+    atl_pbs_transfer_count(&op->transfer, size, !data, fetched_bytes);
+    if (restore->in_order)
+        pass_turn(op);
+    return ATL_OK;
+}
+
+static enum atl_code restore_chunk(struct restore_op *op, size_t position, struct atl_pbs_fetcher *fetcher,
+                                   struct atl_buf *data, struct atl_error *err)
+{
+    if (atl_pbs_archive_is_hole(&op->archive, position))
+        return write_chunk(op, position, NULL, 0, err);
+    enum atl_code code = atl_pbs_archive_fetch(&op->archive, position, fetcher, data, err);
+    if (code == ATL_OK)
+        code = write_chunk(op, position, data->data, fetcher->blob.length, err);
+    for (size_t at = op->links[position].next; at != 0 && code == ATL_OK; at = op->links[at].next)
+        code = write_chunk(op, at, data->data, 0, err);
+    return code;
+}
+
+static void *restore_chunks(void *context)
+{
+    struct restore_op *op = context;
+    ATL_CLEANUP(atl_pbs_fetcher_done) struct atl_pbs_fetcher fetcher = {0};
+    ATL_BUF_AT_EXIT struct atl_buf data = {0};
+    struct atl_error error = {0};
+    for (size_t at = op->next++; at < op->archive.index.count && !op->transfer.failed; at = op->next++) {
+        enum atl_code code =
+            op->links[at].is_repeat ? ATL_OK : restore_chunk(op, at, &fetcher, &data, &error);
+        if (code != ATL_OK)
+            atl_pbs_transfer_fail(&op->transfer, code, &error);
+    }
+    return NULL;
+}
+
+enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader, const struct atl_pbs_restore *restore,
+                                     struct atl_pbs_progress *ret_progress, struct atl_error *err)
+{
+    struct restore_op op = {.restore = restore, .throttle.bytes_per_second = restore->limit_bytes_per_second};
+    enum atl_code code = atl_pbs_archive_init(&op.archive, reader, restore->name, err);
+    if (code != ATL_OK)
+        return code;
+    op.links = atl_alloc0((op.archive.index.count + 1) * sizeof *op.links);
+    if (!restore->in_order)
+        link_equal_chunks(&op);
+    atl_pbs_transfer_init(&op.transfer, restore->progress, restore->context);
+    op.transfer.progress.total_bytes = op.archive.index.size;
+    atl_pbs_transfer_start(&op.transfer, restore->threads, op.archive.index.count, restore_chunks, &op);
+    code = atl_pbs_transfer_join(&op.transfer, err);
+    if (code == ATL_OK && ret_progress)
+        *ret_progress = op.transfer.progress;
+    atl_pbs_transfer_done(&op.transfer);
+    atl_pbs_index_done(&op.archive.index);
+    free(op.links);
+    return code;
+}
