@@ -35,7 +35,7 @@ static const struct format formats[] = {
     {"email", "[\\w+~-]+(?:\\.[\\w+~-]+)*@[A-Za-z0-9-]+(?:\\.[A-Za-z0-9-]+)*", NULL, "an email address"},
     {"email-or-username",
      "[\\w+~-]+(?:\\.[\\w+~-]+)*@[A-Za-z0-9-]+(?:\\.[A-Za-z0-9-]+)*|(?=.{1,64}$)[^\\s:/"
-     "]+@[A-Za-z][A-Za-z0-9._-]+",
+     "]+@[A-Za-z][A-Za-z0-9._-]+|\\w[\\w.-]{0,63}",
      NULL, "an email address or a user id"},
     {"graphite-path", "[A-Za-z0-9_.-]+", NULL, "a path of letters, digits and dots"},
     {"ip", NULL, atl_format_ip, "an IP address"},

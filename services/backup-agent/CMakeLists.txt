@@ -1,2 +1,3 @@
 # Each folder adds its own files to this target.
 atl_service(backup-agent main.c backup.c LIBS atl_store_client atl_proto)
+add_subdirectory(jobs)

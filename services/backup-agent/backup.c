@@ -6,8 +6,10 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "io/random.h"
+#include "jobs/jobs.h"
 
 static const struct backup_module *const modules[BACKUP_MODULES_MAX + 1] = {
+    &backup_jobs_module,
     NULL,
 };
 

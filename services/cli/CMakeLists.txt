@@ -5,7 +5,7 @@ atl_core(cli_core core/cli_commands.c core/cli_args.c core/cli_complete.c core/c
   LIBS atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
-add_executable(atoll main.c cli_channel.c cli_console.c cli_events.c
+add_executable(atoll main.c cli_backup.c cli_channel.c cli_console.c cli_events.c
   cli_import.c cli_input.c cli_live.c cli_local.c cli_nodes.c cli_pages.c cli_remote.c cli_run.c
   cli_steps.c cli_store.c cli_upload.c)
 target_link_libraries(atoll PRIVATE cli_core atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::CURL PkgConfig::JSONC atl_flags)
@@ -17,7 +17,7 @@ install(TARGETS atoll RUNTIME DESTINATION bin)
 # deploy/package/links puts them into /usr/bin.
 set(links ${CMAKE_BINARY_DIR}/links)
 file(MAKE_DIRECTORY ${links})
-foreach(name qm pct pvesh pvesm pveum pvecm ha-manager)
+foreach(name qm pct pvesh pvesm pveum pvecm ha-manager vzdump qmrestore)
   add_custom_command(TARGET atoll POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink atoll $<TARGET_FILE_DIR:atoll>/${name})
   file(CREATE_LINK ../../../bin/atoll ${links}/${name} SYMBOLIC)

@@ -138,6 +138,15 @@ ATL_MUST_CHECK enum atl_code cli_import_disk(struct cli_args *args, const struct
                                              struct atl_arena *arena, struct atl_error *err);
 
 /*
+ * Prepares a backup to standard output, or a restore from standard input or a relative path, and adjusts the
+ * parameters. Does nothing for other commands. Call cli_backup_end() in any case.
+ */
+ATL_MUST_CHECK enum atl_code cli_backup_begin(struct cli_args *args, struct atl_arena *arena,
+                                              struct atl_error *err);
+/* Removes the temporary files. Returns `code`, the command's result, unless the archive was not written. */
+ATL_MUST_CHECK enum atl_code cli_backup_end(enum atl_code code, struct atl_error *err);
+
+/*
  * Prints the completions of the last word, including ids and names that the node returns within half a
  * second. argv[0] is the program name. Returns the exit code.
  */

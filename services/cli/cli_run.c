@@ -99,7 +99,9 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
                                   struct atl_arena *arena, struct atl_buf *ret_json,
                                   struct atl_errors *errors, struct atl_error *err)
 {
-    enum atl_code code = cli_params_read(args, arena, err);
+    enum atl_code code = cli_backup_begin(args, arena, err);
+    if (code == ATL_OK)
+        code = cli_params_read(args, arena, err);
     if (code == ATL_OK && cli_lists_all_nodes(args))
         return cli_call_all_nodes(args, transport, ret_json, err);
     if (code == ATL_OK)
@@ -134,6 +136,7 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         code = cli_task_follow(transport, upid, &err);
     else if (code == ATL_OK)
         code = print_answer(args, form, json.data, &err);
+    code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
         print_confirmation(args, transport, commands, json.data);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);

@@ -11,7 +11,7 @@ enum { WORDS_MAX = 12 };
 
 static const struct alias {
     const char *program;
-    const char *command;     /* words separated by a space */
+    const char *command;     /* words separated by a space; "" if the program has no commands */
     const char *translation; /* noun, verb and options of atoll; NULL: not implemented */
     const char *names; /* options for the positional arguments, or NULL; if not implemented: the reason */
     enum cli_form form;
@@ -62,6 +62,7 @@ static const struct alias {
     {"qm", "sendkey", "qemu sendkey", "vmid key", 0},
     {"pct", "list", "lxc list --node localhost", "", CLI_FORM_PCT_LIST},
     {"pct", "create", "lxc create", "vmid ostemplate", 0},
+    {"pct", "restore", "lxc create --restore 1", "vmid ostemplate", 0},
     {"pct", "set", "lxc set", "vmid", 0},
     {"pct", "config", "lxc config", "vmid", CLI_FORM_KEYS},
     {"pct", "pending", "lxc pending", "vmid", CLI_FORM_PENDING},
@@ -173,6 +174,8 @@ static const struct alias {
     {"ha-manager", "crm-command disarm-ha", "ha disarm", "resource-mode", 0},
     {"ha-manager", "crm-command node-maintenance enable", "ha maintenance-enable", NULL, 0},
     {"ha-manager", "crm-command node-maintenance disable", "ha maintenance-disable", NULL, 0},
+    {"vzdump", "", "backup create", "vmid", 0},
+    {"qmrestore", "", "qemu create", "archive vmid", 0},
 };
 
 static const char *base_name(const char *path)
@@ -377,11 +380,13 @@ enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct at
         if (strcmp(table[i].program, program) != 0)
             continue;
         known = true;
-        if (match_command(&table[i], argc, argv) > (best != NULL ? match_command(best, argc, argv) : 0))
+        if (table[i].command[0] == '\0' ||
+            match_command(&table[i], argc, argv) > (best != NULL ? match_command(best, argc, argv) : 0))
             best = &table[i];
     }
     *ret_aliases = (struct cli_aliases){.argv = argv, .argc = argc};
-    bool wants_help = argc == 1 || strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0;
+    bool wants_help =
+        argc == 1 || strcmp(argv[1], "help") == 0 || (best == NULL && strcmp(argv[1], "--help") == 0);
     if (known && wants_help) {
         ret_aliases->help = program;
         return ATL_OK;
@@ -444,7 +449,7 @@ bool cli_aliases_complete(const char *program, const char *const *words, size_t 
 static void add_line(const struct alias *alias, bool padded, struct atl_buf *out)
 {
     ATL_BUF_AT_EXIT struct atl_buf command = {0};
-    atl_buf_printf(&command, "%s %s", alias->program, alias->command);
+    atl_buf_printf(&command, "%s%s%s", alias->program, alias->command[0] != '\0' ? " " : "", alias->command);
     if (alias->translation != NULL && alias->names != NULL && alias->names[0] != '\0')
         atl_buf_char(&command, ' ');
     for (const char *at = alias->translation != NULL && alias->names != NULL ? alias->names : ""; *at != '\0';

@@ -322,6 +322,8 @@ static enum atl_code read_word(struct reader *r, const char *word)
         args->node = word;
         return ATL_OK;
     }
+    if (args->command->rpc->path != NULL && strcmp(args->command->rpc->path, "/nodes/{node}/vzdump") == 0)
+        return add_param(r, "vmid", word); /* any number of guests */
     if (r->positional_at == r->positionals)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
     return add_param(r, r->positional[r->positional_at++], word);

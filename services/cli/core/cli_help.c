@@ -10,6 +10,7 @@ static const struct {
 } nouns[] = {
     {"access", "users, tokens, roles and permissions (also: user)"},
     {"agent", "prepare for a shutdown of the host (root on this node only)"},
+    {"backup", "backups of guests, backup jobs and test restores"},
     {"cluster", "nodes, resources and tasks of the whole cluster"},
     {"events", "follow the events of the cluster; keys of ZeroMQ subscribers"},
     {"hardware", "devices of a node, CPU models and machine types"},

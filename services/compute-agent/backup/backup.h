@@ -6,7 +6,8 @@
 #include "atoll/backup/v1/place.pb-c.h"
 #include "compute.h"
 
-extern const struct compute_module compute_backup_module; /* rpc.c: the service GuestBackups */
+extern const struct compute_module compute_backup_module;     /* rpc.c: the service GuestBackups */
+extern const struct compute_module compute_job_assist_module; /* assist.c: the service JobAssist */
 extern const struct compute_module compute_vm_backup_module;
 extern const struct compute_module compute_ct_backup_module;
 

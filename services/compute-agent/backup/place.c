@@ -62,6 +62,8 @@ enum atl_code compute_backup_plan(struct atl_task *task, const Atoll__Backup__V1
         place_of_file(atl_arena_format(arena, "%s/%s", backup->dumpdir, name), arena);
     atl_assert(place != NULL);
     pb_backup_backup_place_set_time(place, backup->time);
+    if (backup->pipe)
+        place->path = atl_arena_format(arena, "%s/archive", backup->dumpdir);
     *ret_place = place;
     return ATL_OK;
 }
@@ -98,12 +100,18 @@ enum atl_code compute_archive_open(struct atl_task *task, const char *path,
 {
     ATL_FREE_AT_EXIT char *folder = folder_of(path);
     *ret_archive = (struct compute_archive){.fd = -1};
+    struct stat st;
+    if (lstat(path, &st) == 0 && S_ISFIFO(st.st_mode)) { /* vzdump --stdout */
+        ret_archive->fd = open(path, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+        if (ret_archive->fd < 0 || fcntl(ret_archive->fd, F_SETFL, 0) != 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot open the pipe '%s': %s", path, strerror(errno));
+        return ATL_OK;
+    }
     if (access(path, F_OK) == 0)
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' already exists", path);
     ret_archive->fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (ret_archive->fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR)) {
-        ret_archive->temporary =
-            atl_format("%s.atoll-%s-XXXXXX", folder, atl_task_node(task));
+        ret_archive->temporary = atl_format("%s.atoll-%s-XXXXXX", folder, atl_task_node(task));
         ret_archive->fd = mkostemp(ret_archive->temporary, O_CLOEXEC);
         if (ret_archive->fd >= 0)
             (void)flock(ret_archive->fd, LOCK_EX); /* only keeps the sweep away */
@@ -117,6 +125,9 @@ enum atl_code compute_archive_commit(struct compute_archive *archive, const char
 {
     ATL_FREE_AT_EXIT char *folder = folder_of(path);
     ATL_FREE_AT_EXIT char *unnamed = atl_format("/proc/self/fd/%d", archive->fd);
+    struct stat st;
+    if (fstat(archive->fd, &st) == 0 && S_ISFIFO(st.st_mode))
+        return ATL_OK;
     /* Some network file systems have no hard links, so a temporary file is renamed. */
     if (fsync(archive->fd) != 0 ||
         (archive->temporary != NULL ? rename(archive->temporary, path)

@@ -212,6 +212,8 @@ static const char *const table[][2] = {
     {"PUT /access/acl", USERS},
     {"GET /@(version|nodes|pools|storage|cluster/@(options|resources|nextid|tasks|ha/status))", USERS},
     {"GET /cluster/events", USERS},
+    {"GET /cluster/jobs?(/schedule-analyze)", USERS},
+    {"* /nodes/{node}/vzdump?(/defaults)", USERS},
     {"GET /nodes/{node}/@(version|subscription|qemu|lxc|network|storage)", USERS},
     {"POST /nodes/{node}/@(startall|stopall|suspendall|migrateall|drain)", USERS},
     {"* /nodes/{node}/tasks*", USERS},

@@ -277,6 +277,7 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
     if (now != NULL) {
         reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__StatusRow *, now->count + 1);
         add_members(config, arena, &reply);
+        config_view_backup_jobs(config, &reply, arena);
         atl_request_reply(request, &reply.base);
         return;
     }
@@ -297,6 +298,7 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
         pb_cluster_status_row_set_online(row, row->local || nodes[i]->online);
         reply.entry[reply.n_entry++] = row;
     }
+    config_view_backup_jobs(config, &reply, arena);
     atl_request_reply(request, &reply.base);
 }
 

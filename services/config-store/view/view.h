@@ -2,6 +2,7 @@
 #ifndef CONFIG_VIEW_VIEW_H
 #define CONFIG_VIEW_VIEW_H
 
+#include "atoll/cluster/v1/cluster.pb-c.h"
 #include "config.h"
 #include "core/view/status.h"
 
@@ -14,5 +15,8 @@ struct config_status *config_view_status(struct config_view *view);
 const char *config_view_options(const struct config_view *view);
 /* Adds the warnings about the files that the calling user may read. A service gets none. */
 void config_view_warn(struct config_view *view, struct atl_request *request);
+/* Sets `backup` in the rows of the nodes on which a job has failed or was missed. */
+void config_view_backup_jobs(struct config_service *config, Atoll__Cluster__V1__GetStatusReply *status,
+                             struct atl_arena *arena);
 
 #endif

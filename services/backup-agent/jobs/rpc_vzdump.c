@@ -1,0 +1,194 @@
+/* The service Vzdump: checks a request for a backup, selects the guests and starts the task. */
+#include <string.h>
+
+#include "atoll/backup/v1/vzdump.msg.h"
+#include "atoll/storage/v1/storage.atl.h"
+#include "core/jobs/settings.h"
+#include "jobs/jobs.h"
+
+struct vzdump_op {
+    struct backup_agent *agent;
+    struct atl_request *request;
+    struct atl_arena *arena;
+    const Atoll__Backup__V1__VzdumpRequest *input;
+    const Atoll__Backup__V1__VzdumpSettings *given;
+    Atoll__Backup__V1__RunSpec *spec;
+};
+
+/* The gateway routes by node, but the local command line always calls this agent. */
+static enum atl_code check_node(const struct backup_agent *agent, const char *node, struct atl_error *err)
+{
+    if (strcmp(node, agent->node) != 0 && strcmp(node, "localhost") != 0)
+        return atl_fail(err, ATL_E_UNAVAILABLE, "node", "this is node '%s', not '%s'", agent->node, node);
+    if (!atl_tree_cache_ready(agent->tree_cache))
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the configuration is not loaded yet, try again");
+    return ATL_OK;
+}
+
+/* These options run programs, write outside the storages, or affect the backups of other users. */
+static bool needs_sys_modify(const struct vzdump_op *op)
+{
+    static const char *const names[] = {"dumpdir", "tmpdir", "script",     "job-id",
+                                        "bwlimit", "ionice", "performance"};
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (atl_message_given(&atl_msg_backup_v1_VzdumpRequest, &op->input->base, names[i]))
+            return true;
+    return op->spec->settings->options->stop || op->spec->settings->options->dumpdir != NULL;
+}
+
+static enum atl_code permit_storage(const struct vzdump_op *op, const char *storage, const char *privilege,
+                                    struct atl_error *err)
+{
+    return storage != NULL ? backup_jobs_permit(op->agent, op->request, "/storage/", storage, privilege, err)
+                           : ATL_OK;
+}
+
+static enum atl_code check_permissions(const struct vzdump_op *op, struct atl_error *err)
+{
+    const char *storage = op->spec->settings->options->storage;
+    enum atl_code code = permit_storage(op, storage, "Datastore.AllocateSpace", err);
+    if (code == ATL_OK && needs_sys_modify(op))
+        code = backup_jobs_permit(op->agent, op->request, "/", "", "Sys.Modify", err);
+    if (code == ATL_OK && op->given->prune_backups != NULL)
+        code = permit_storage(op, storage, "Datastore.Allocate", err);
+    if (code == ATL_OK && op->given->fleecing != NULL)
+        code = permit_storage(op, op->given->fleecing->storage, "Datastore.AllocateSpace", err);
+    pb_backup_run_spec_set_limited(op->spec,
+                                   permit_storage(op, storage, "Datastore.Allocate", NULL) != ATL_OK);
+    return code;
+}
+
+static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_guest *guest,
+                               struct atl_error *err)
+{
+    const char *named = op->spec->settings->options->vmid;
+    const char *id = atl_arena_format(op->arena, "%" PRIu32, guest->vmid);
+    bool is_named = named != NULL && named[0] != '\0';
+    enum atl_code code = backup_jobs_permit(op->agent, op->request, "/vms/", id, "VM.Backup", err);
+    if (code != ATL_OK)
+        return code == ATL_E_DENIED && !is_named ? ATL_OK : code;
+    if (guest->node == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "vmid", "guest %s does not exist", id);
+    if (strcmp(guest->node, op->agent->node) == 0)
+        op->spec->vmid[op->spec->n_vmid++] = guest->vmid;
+    else if (is_named)
+        pb_backup_run_spec_add_warning(
+            op->spec, op->arena, NULL,
+            atl_arena_format(op->arena, "guest %s is skipped: it is on node %s", id, guest->node));
+    return ATL_OK;
+}
+
+static enum atl_code select_guests(const struct vzdump_op *op, struct atl_error *err)
+{
+    const Atoll__Backup__V1__VzdumpOptions *options = op->spec->settings->options;
+    if (!backup_selection_given(options) && !options->stop)
+        return atl_fail(err, ATL_E_INVALID, "vmid", "select guests with vmid, all or pool");
+    const struct backup_guests guests = backup_jobs_select(op->agent, options, op->arena);
+    enum atl_code code = ATL_OK;
+    op->spec->vmid = atl_arena_array(op->arena, uint32_t, guests.count + 1);
+    for (size_t i = 0; i < guests.count && code == ATL_OK; i++)
+        code = add_guest(op, &guests.items[i], err);
+    return code;
+}
+
+/* The command creates a folder with a named pipe, and passes it as dumpdir. */
+static enum atl_code check_stdout(const struct vzdump_op *op, struct atl_error *err)
+{
+    if (!op->spec->pipe)
+        return ATL_OK;
+    if (strcmp(atl_request_principal(op->request)->service, "cli") != 0 ||
+        op->given->options->dumpdir == NULL)
+        return atl_fail(err, ATL_E_INVALID, "stdout",
+                        "stdout works only with the command vzdump on the node");
+    if (op->spec->n_vmid != 1)
+        return atl_fail(err, ATL_E_INVALID, "stdout", "stdout needs exactly one guest of this node");
+    return ATL_OK;
+}
+
+static enum atl_code prepare(const struct vzdump_op *op, struct atl_error *err)
+{
+    const Atoll__Backup__V1__VzdumpOptions *options = op->spec->settings->options;
+    enum atl_code code = check_node(op->agent, op->input->node, err);
+    if (code == ATL_OK)
+        code = backup_settings_check(op->given, err);
+    if (code == ATL_OK)
+        code = check_permissions(op, err);
+    if (code == ATL_OK)
+        code = select_guests(op, err);
+    if (code == ATL_OK && backup_selection_given(options))
+        code = backup_jobs_check_names(op->agent, options, err);
+    return code == ATL_OK ? check_stdout(op, err) : code;
+}
+
+static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct backup_jobs *jobs = user;
+    struct atl_error error = {0};
+    struct vzdump_op op = {.agent = jobs->agent,
+                           .request = request,
+                           .arena = atl_request_arena(request),
+                           .input = (const void *)input};
+    op.given = backup_settings_copy(op.input->settings, op.arena);
+    op.spec = backup_jobs_spec(op.agent, op.given, op.input->job_id, op.arena);
+    pb_backup_run_spec_set_pipe(op.spec, op.input->to_stdout);
+    if (prepare(&op, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (op.spec->settings->options->stop && !atl_task_known(op.agent->tasks, atl_request_id(request)))
+        backup_jobs_stop_running(jobs);
+    const char *id = op.spec->n_vmid == 1 ? atl_arena_format(op.arena, "%" PRIu32, op.spec->vmid[0]) : "";
+    backup_task_reply(op.agent, request, "vzdump", id, &op.spec->base);
+}
+
+static void add_storage_retention(const struct backup_agent *agent,
+                                  Atoll__Backup__V1__VzdumpSettings *settings, struct atl_arena *arena)
+{
+    const char *text = backup_jobs_storage_option(agent, settings->options->storage, "prune-backups", arena);
+    ProtobufCMessage *retention = NULL;
+    if (atl_property_decode(&atl_msg_storage_v1_PruneBackups,
+                            text != NULL && text[0] != '\0' ? text : "keep-all=1", "prune-backups", arena,
+                            &retention, NULL) == ATL_OK)
+        settings->prune_backups = (void *)retention;
+}
+
+static void handle_defaults(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    static const char *const may_read[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
+    const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
+    const Atoll__Backup__V1__VzdumpDefaultsRequest *in = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_error error = {0};
+    Atoll__Backup__V1__VzdumpSettings *given = backup_settings_copy(NULL, arena);
+    given->options->storage = in->storage;
+    const Atoll__Backup__V1__RunSpec *spec = backup_jobs_spec(agent, given, NULL, arena);
+    Atoll__Backup__V1__VzdumpSettings *settings = backup_settings_complete(spec->settings, arena);
+    Atoll__Backup__V1__VzdumpOptions *options = settings->options;
+    enum atl_code code = check_node(agent, in->node, &error);
+    if (code == ATL_OK && options->storage != NULL)
+        code = atl_authorizer_require(agent->authorizer, atl_request_principal(request),
+                                      atl_arena_format(arena, "/storage/%s", options->storage), may_read,
+                                      &error);
+    if (code == ATL_OK)
+        code = backup_jobs_check_names(agent, given->options, &error);
+    if (code != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (settings->prune_backups == NULL && options->storage != NULL)
+        add_storage_retention(agent, settings, arena);
+    if (backup_jobs_permit(agent, request, "/nodes/", agent->node, "Sys.Audit", NULL) != ATL_OK) {
+        options->dumpdir = options->tmpdir = options->script = options->mailto = NULL;
+    } else {
+        for (size_t i = 0; i < spec->n_warning; i++)
+            atl_request_warn(request, "%s", spec->warning[i]);
+    }
+    atl_request_reply(request, &settings->base);
+}
+
+void backup_vzdump_serve(struct backup_jobs *jobs)
+{
+    static const struct atl_handler handlers[] = {{"CreateBackup", handle_create},
+                                                  {"GetDefaults", handle_defaults}};
+    atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_Vzdump, handlers, ATL_COUNT(handlers), jobs);
+}

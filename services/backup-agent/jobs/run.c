@@ -1,0 +1,363 @@
+/* The frame that the tasks vzdump and restoretest share; see run.h. */
+#include "jobs/run.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/assist.msg.h"
+#include "atoll/backup/v1/guest.atl.h"
+#include "atoll/backup/v1/vzdump.atl.h"
+#include "atoll/store/v1/store.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "core/jobs/schedule.h"
+#include "core/jobs/settings.h"
+
+enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MINUTES_MAX = 1000000 };
+#define POLL_PERIOD (250 * ATL_MS)
+#define SILENCE_MAX (10 * ATL_MINUTE) /* of compute-agent, while its task goes on */
+
+enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, const uint8_t *spec, size_t size,
+                              struct atl_error *err)
+{
+    *run = (struct backup_run){.task = task, .lock_fd = -1};
+    run->spec = (const void *)atl_unpack(&atl_msg_backup_v1_RunSpec, spec, size, &run->arena);
+    if (run->spec == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    run->options = backup_settings_complete(run->spec->settings, &run->arena)->options;
+    for (size_t i = 0; i < run->spec->n_warning; i++)
+        backup_run_log(run, "WARN", "%s", run->spec->warning[i]);
+    return ATL_OK;
+}
+
+static void unlock(struct backup_run *run)
+{
+    if (run->lock_fd >= 0)
+        (void)close(run->lock_fd);
+    run->lock_fd = -1;
+}
+
+void backup_run_done(struct backup_run *run)
+{
+    unlock(run);
+    atl_buf_done(&run->log);
+    atl_buf_done(&run->summary);
+    atl_buf_done(&run->details);
+    atl_arena_done(&run->turn_arena);
+    atl_arena_done(&run->arena);
+}
+
+void backup_run_log(struct backup_run *run, const char *level, const char *format, ...)
+{
+    char text[ATL_TASK_LINE_MAX];
+    char stamp[32] = "";
+    struct tm local;
+    time_t now = time(NULL);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    if (strcmp(level, "WARN") == 0)
+        atl_task_warn(run->task, "%s", text);
+    else if (strcmp(level, "ERROR") == 0 || !run->options->quiet)
+        atl_task_log(run->task, "%s: %s", level, text);
+    if (localtime_r(&now, &local) != NULL)
+        (void)strftime(stamp, sizeof stamp, "%F %T", &local);
+    if (run->log.length < LOG_MAX)
+        atl_buf_printf(&run->log, "%s %s: %s\n", stamp, level, text);
+}
+
+static enum atl_code pause_run(struct backup_run *run, struct atl_error *err)
+{
+    if (!atl_task_stopped(run->task))
+        (void)atl_loop_wait(atl_task_loop(run->task), NULL, POLL_PERIOD);
+    return atl_task_stopped(run->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped")
+                                       : ATL_OK;
+}
+
+static atl_ns lock_deadline(const struct backup_run *run)
+{
+    int64_t minutes = run->options->lockwait < WAIT_MINUTES_MAX ? run->options->lockwait : WAIT_MINUTES_MAX;
+    /* The backups that `stop` has stopped need a moment to end. */
+    return atl_clock_monotonic() + (minutes + run->options->stop) * ATL_MINUTE;
+}
+
+enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path =
+        atl_format("%s/backup-agent/%s.lock", atl_task_state_dir(run->task), run->lock_name);
+    atl_ns deadline = lock_deadline(run);
+    enum atl_code code = ATL_OK;
+    run->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (run->lock_fd < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
+    for (bool first = true; code == ATL_OK && flock(run->lock_fd, LOCK_EX | LOCK_NB) != 0; first = false) {
+        if (atl_clock_monotonic() >= deadline)
+            return atl_fail(err, ATL_E_DEADLINE, "lockwait",
+                            "another job of this node is still running after %" PRId64 " minutes (lockwait)",
+                            run->options->lockwait);
+        if (first)
+            backup_run_log(run, "INFO", "waiting for another job of this node to end");
+        code = pause_run(run, err);
+    }
+    return code;
+}
+
+enum atl_code backup_run_call(struct backup_run *run, const struct atl_rpc *rpc,
+                              const ProtobufCMessage *input, const void **ret_output, struct atl_error *err)
+{
+    const char *node = run->guest.node;
+    const ProtobufCMessage *output = NULL;
+    const struct atl_task_call call = {
+        .rpc = rpc,
+        .input = input,
+        .node = node != NULL && strcmp(node, atl_task_node(run->task)) != 0 ? node : NULL,
+        .to_the_end = true};
+    enum atl_code code = atl_task_call_at(run->task, &call, &run->turn_arena, &output, err);
+    if (ret_output != NULL)
+        *ret_output = output;
+    return code;
+}
+
+static void copy_lines(struct backup_run *run, const Atoll__Backup__V1__FollowReply *reply)
+{
+    for (size_t i = 0; i < reply->n_line; i++) {
+        const char *line = reply->line[i];
+        if (strncmp(line, "WARN: ", 6) == 0)
+            backup_run_log(run, "WARN", "%s", line + 6);
+        else if (strncmp(line, "TASK ", 5) != 0)
+            backup_run_log(run, "INFO", "%s", strncmp(line, "INFO: ", 6) == 0 ? line + 6 : line);
+    }
+    if (reply->has_progress && run->guest.node != NULL)
+        atl_task_progress(run->task, ((double)run->done + reply->progress) / (double)run->spec->n_vmid,
+                          "guest %" PRIu32 ": %s", run->guest.vmid,
+                          reply->progress_text != NULL ? reply->progress_text : "");
+}
+
+/* Copies the new lines. Sets *ret_ended once the task has ended, and then returns its result. */
+static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__FollowRequest *request,
+                               bool *ret_ended, struct atl_error *err)
+{
+    struct atl_arena kept = run->turn_arena; /* a backup can take many thousand polls */
+    const void *output = NULL;
+    run->turn_arena = (struct atl_arena){0};
+    enum atl_code code =
+        backup_run_call(run, &atl_rpc_backup_v1_JobAssist_Follow, &request->base, &output, err);
+    const Atoll__Backup__V1__FollowReply *reply = output;
+    *ret_ended = code == ATL_OK ? reply->exit != NULL : code != ATL_E_UNAVAILABLE && code != ATL_E_DEADLINE;
+    if (code == ATL_OK) {
+        copy_lines(run, reply);
+        request->start += reply->n_line;
+        if (reply->exit != NULL && strcmp(atl_upid_outcome(reply->exit), "error") == 0)
+            code = atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", reply->exit);
+    }
+    atl_arena_done(&run->turn_arena);
+    run->turn_arena = kept;
+    return code;
+}
+
+enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
+                              const ProtobufCMessage *input, struct atl_error *err)
+{
+    const void *output = NULL;
+    bool is_stopping = atl_task_stopped(run->task); /* then this task is a clean-up, which must go on */
+    bool ended = false;
+    enum atl_code code = backup_run_call(run, rpc, input, &output, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Task__V1__TaskRef *task = output;
+    Atoll__Backup__V1__FollowRequest request = pb_backup_follow_request();
+    atl_ns answered = atl_clock_monotonic();
+    request.upid = task->upid;
+    for (atl_ns pause = 5 * ATL_MS; !ended && atl_clock_monotonic() - answered < SILENCE_MAX;) {
+        (void)atl_loop_wait(atl_task_loop(run->task), NULL, pause);
+        pause = pause < POLL_PERIOD ? pause + pause / 4 : pause;
+        if (!is_stopping && atl_task_stopped(run->task))
+            is_stopping =
+                backup_run_call(run, &atl_rpc_backup_v1_GuestBackups_Stop, &task->base, NULL, NULL) == ATL_OK;
+        code = poll_task(run, &request, &ended, err);
+        if (code == ATL_OK)
+            answered = atl_clock_monotonic();
+    }
+    return code;
+}
+
+/* Reads the guest's file into run->guest, whose node is NULL if the guest does not exist. */
+static enum atl_code read_guest(struct backup_run *run, uint32_t vmid, struct atl_error *err)
+{
+    struct atl_arena *arena = &run->turn_arena;
+    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    char *paths[] = {atl_arena_format(arena, "nodes/*/qemu-server/%" PRIu32 ".conf", vmid),
+                     atl_arena_format(arena, "nodes/*/lxc/%" PRIu32 ".conf", vmid)};
+    struct backup_guests found = {0};
+    const void *output = NULL;
+    request.prefix = paths;
+    request.n_prefix = ATL_COUNT(paths);
+    run->guest = (struct backup_guest){.vmid = vmid};
+    enum atl_code code = backup_run_call(run, &atl_rpc_store_v1_Store_List, &request.base, &output, err);
+    const Atoll__Store__V1__ListReply *reply = output;
+    for (size_t i = 0; code == ATL_OK && i < reply->n_file; i++) {
+        const ProtobufCBinaryData *content = &reply->file[i]->content;
+        backup_guests_add(&found, reply->file[i]->path, content->len > 0 ? (const char *)content->data : "",
+                          content->len, arena);
+    }
+    if (found.count > 0)
+        run->guest = found.items[0];
+    return code;
+}
+
+static bool is_migrating(struct backup_run *run)
+{
+    const char *lock =
+        run->guest.node != NULL ? backup_guest_option(&run->guest, "lock", &run->turn_arena) : NULL;
+    return lock != NULL && strcmp(lock, "migrate") == 0;
+}
+
+/* A job waits for the end of a migration, and then handles the guest on its new node. */
+static enum atl_code find_guest(struct backup_run *run, uint32_t vmid, struct atl_error *err)
+{
+    atl_ns deadline = lock_deadline(run);
+    enum atl_code code = read_guest(run, vmid, err);
+    for (bool first = true;
+         code == ATL_OK && run->spec->scheduled && is_migrating(run) && atl_clock_monotonic() < deadline;
+         first = false) {
+        if (first)
+            backup_run_log(run, "INFO", "waiting for the migration of guest %" PRIu32, vmid);
+        code = pause_run(run, err);
+        atl_arena_reset(&run->turn_arena);
+        run->guest = (struct backup_guest){.vmid = vmid};
+        if (code == ATL_OK)
+            code = read_guest(run, vmid, err);
+    }
+    const char *node = run->guest.node;
+    if (code != ATL_OK || node == NULL || strcmp(node, atl_task_node(run->task)) == 0)
+        return code;
+    if (!run->spec->scheduled)
+        return atl_fail(err, ATL_E_STATE, NULL, "the guest has moved to node %s", node);
+    backup_run_log(run, "INFO", "guest %" PRIu32 " has moved to node %s", vmid, node);
+    return ATL_OK;
+}
+
+static void record_failure(struct backup_run *run, const struct atl_error *error)
+{
+    if (run->failed++ == 0)
+        (void)atl_fail(&run->first_failure, ATL_E_UNKNOWN, NULL, "guest %" PRIu32 ": %s", run->guest.vmid,
+                       error->text);
+    if (run->details.length < DETAILS_MAX && run->log.length > 0)
+        atl_buf_printf(&run->details, "\nLog of guest %" PRIu32 ":\n%s", run->guest.vmid,
+                       run->log.data + (run->log.length > LOG_TAIL ? run->log.length - LOG_TAIL : 0));
+}
+
+static void take_turn(struct backup_run *run, uint32_t vmid, backup_turn_fn *turn)
+{
+    ATL_BUF_AT_EXIT struct atl_buf result = {0};
+    struct atl_error error = {0};
+    atl_buf_reset(&run->log);
+    atl_task_progress(run->task, (double)run->done / (double)run->spec->n_vmid, "guest %" PRIu32, vmid);
+    enum atl_code code = find_guest(run, vmid, &error);
+    const char *name = run->guest.node != NULL ? backup_guest_name(&run->guest, &run->turn_arena) : NULL;
+    run->name = name != NULL ? name : atl_arena_format(&run->turn_arena, "%" PRIu32, vmid);
+    if (code != ATL_OK) {
+        backup_run_log(run, "ERROR", "%s of VM %" PRIu32 " failed - %s", run->title, vmid, error.text);
+    } else if (run->guest.node == NULL) {
+        backup_run_log(run, "WARN", "guest %" PRIu32 " is skipped: it does not exist", vmid);
+        atl_buf_text(&result, "skipped: the guest does not exist");
+    } else {
+        code = turn(run, &result, &error);
+    }
+    if (code != ATL_OK)
+        record_failure(run, &error);
+    atl_buf_printf(&run->summary, "%-9" PRIu32 " %-20s %s%s\n", vmid, run->name,
+                   code == ATL_OK ? "" : "FAILED: ", code == ATL_OK ? result.data : error.text);
+    run->done++;
+    run->guest = (struct backup_guest){0};
+    atl_arena_reset(&run->turn_arena);
+}
+
+struct turn {
+    uint32_t delay_seconds;
+    uint32_t vmid;
+};
+
+static int by_delay(const void *a, const void *b)
+{
+    const struct turn *left = a;
+    const struct turn *right = b;
+    if (left->delay_seconds != right->delay_seconds)
+        return left->delay_seconds < right->delay_seconds ? -1 : 1;
+    return (left->vmid > right->vmid) - (left->vmid < right->vmid);
+}
+
+/* Other jobs may run meanwhile. */
+static enum atl_code wait_for_turn(struct backup_run *run, uint32_t vmid, atl_ns time, struct atl_error *err)
+{
+    atl_ns remaining = time - atl_clock_monotonic();
+    enum atl_code code = ATL_OK;
+    if (remaining <= 0)
+        return ATL_OK;
+    backup_run_log(run, "INFO", "guest %" PRIu32 " starts in %" PRId64 " s (spread)", vmid,
+                   remaining / ATL_SECOND);
+    unlock(run);
+    while (code == ATL_OK && atl_clock_monotonic() < time)
+        code = pause_run(run, err);
+    return code == ATL_OK ? backup_run_lock(run, err) : code;
+}
+
+enum atl_code backup_run_each(struct backup_run *run, backup_turn_fn *turn, struct atl_error *err)
+{
+    const Atoll__Backup__V1__RunSpec *spec = run->spec;
+    struct turn *turns = atl_arena_array(&run->arena, struct turn, spec->n_vmid + 1);
+    atl_ns start = atl_clock_monotonic();
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; i < spec->n_vmid; i++)
+        turns[i] = (struct turn){backup_spread_delay(spec->vmid[i], spec->spread_minutes), spec->vmid[i]};
+    qsort(turns, spec->n_vmid, sizeof *turns, by_delay);
+    for (size_t i = 0; i < spec->n_vmid && code == ATL_OK && !atl_task_stopped(run->task); i++) {
+        code = wait_for_turn(run, turns[i].vmid, start + turns[i].delay_seconds * ATL_SECOND, err);
+        if (code == ATL_OK)
+            take_turn(run, turns[i].vmid, turn);
+    }
+    return atl_task_stopped(run->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped") : code;
+}
+
+static void send_mail(struct backup_run *run, const char *failure)
+{
+    const Atoll__Backup__V1__RunSpec *spec = run->spec;
+    const char *node = atl_task_node(run->task);
+    ATL_BUF_AT_EXIT struct atl_buf body = {0};
+    Atoll__Backup__V1__Mail mail = pb_backup_mail();
+    struct atl_error error = {0};
+    mail.recipient = spec->recipient;
+    mail.n_recipient = spec->n_recipient;
+    mail.subject = atl_arena_format(
+        &run->arena, "%s %s on %s%s", run->title, failure != NULL ? "failed" : "succeeded", node,
+        spec->job != NULL ? atl_arena_format(&run->arena, " (job %s)", spec->job) : "");
+    atl_buf_printf(&body, "Node: %s\nTask: %s\nResult: %s\n\n", node, atl_task_upid(run->task),
+                   failure != NULL ? failure : "OK");
+    atl_buf_text(&body, run->summary.length > 0 ? run->summary.data : "");
+    if (run->done < spec->n_vmid)
+        atl_buf_printf(&body, "Guests that did not get their turn: %zu\n", spec->n_vmid - run->done);
+    atl_buf_text(&body, run->details.length > 0 ? run->details.data : "");
+    pb_backup_mail_set_body(&mail, body.data, body.length);
+    if (backup_run_task(run, &atl_rpc_backup_v1_JobAssist_SendMail, &mail.base, &error) != ATL_OK)
+        backup_run_log(run, "WARN", "cannot send the mail: %s", error.text);
+}
+
+enum atl_code backup_run_finish(struct backup_run *run, enum atl_code code, struct atl_error *err)
+{
+    unlock(run);
+    if (code == ATL_OK && run->failed > 0)
+        code = atl_fail(err, ATL_E_UNKNOWN, NULL, "job errors: %zu of %zu failed; %s", run->failed,
+                        run->spec->n_vmid, run->first_failure.text);
+    backup_run_log(run, "INFO", "%s job finished %s", run->title,
+                   code == ATL_OK ? "successfully" : "with errors");
+    if (run->spec->n_recipient > 0 && (code != ATL_OK || run->spec->mail_success))
+        send_mail(run, code != ATL_OK ? err->text : NULL);
+    return code;
+}

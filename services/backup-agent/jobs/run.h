@@ -1,0 +1,59 @@
+/* The frame that the tasks vzdump and restoretest share: turns, the node's lock, the log and the mail. */
+#ifndef BACKUP_JOBS_RUN_H
+#define BACKUP_JOBS_RUN_H
+
+#include "atoll/backup/v1/vzdump.pb-c.h"
+#include "core/jobs/selection.h"
+#include "task/task.h"
+
+struct backup_run {
+    struct atl_task *task;
+    const Atoll__Backup__V1__RunSpec *spec;
+    const Atoll__Backup__V1__VzdumpOptions *options; /* with all defaults */
+    const char *title;                               /* "Backup" */
+    const char *lock_name;
+    int lock_fd;
+    struct atl_arena arena;
+    struct atl_arena turn_arena; /* emptied after each guest */
+    struct backup_guest guest;   /* whose turn it is */
+    const char *name;            /* of that guest */
+    struct atl_buf log;          /* of that guest */
+    struct atl_buf summary;      /* one line for each guest */
+    struct atl_buf details;      /* the logs of the failed guests */
+    size_t done;
+    size_t failed;
+    struct atl_error first_failure;
+};
+
+/* Errors: ATL_E_INVALID. Call backup_run_done() in any case. */
+ATL_MUST_CHECK enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task,
+                                             const uint8_t *spec, size_t size, struct atl_error *err);
+void backup_run_done(struct backup_run *run);
+
+/* Writes a line to the logs of the task and of the guest. level: "INFO", "WARN" or "ERROR". */
+ATL_PRINTF(3, 4) void backup_run_log(struct backup_run *run, const char *level, const char *format, ...);
+
+/* Waits up to `lockwait` for the lock `lock_name` of this node. Errors: ATL_E_DEADLINE; ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err);
+
+/*
+ * Calls a service on the guest's node, or on this node between the guests. The output lives in turn_arena.
+ * It works after the task was stopped, too.
+ */
+ATL_MUST_CHECK enum atl_code backup_run_call(struct backup_run *run, const struct atl_rpc *rpc,
+                                             const ProtobufCMessage *input, const void **ret_output,
+                                             struct atl_error *err);
+/* Like backup_run_call(), for a method that starts a task. Copies its log, and returns its result. */
+ATL_MUST_CHECK enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
+                                             const ProtobufCMessage *input, struct atl_error *err);
+
+/* Handles run->guest. On success it appends a few words for the summary to `result`. */
+typedef enum atl_code backup_turn_fn(struct backup_run *run, struct atl_buf *result, struct atl_error *err);
+/* Gives each guest its turn, also after a failed one. Errors: those of backup_run_lock(). */
+ATL_MUST_CHECK enum atl_code backup_run_each(struct backup_run *run, backup_turn_fn *turn,
+                                             struct atl_error *err);
+/* Sends the mail and returns the result of the task. code and *err: the error that ended the run early. */
+ATL_MUST_CHECK enum atl_code backup_run_finish(struct backup_run *run, enum atl_code code,
+                                               struct atl_error *err);
+
+#endif

@@ -1,0 +1,299 @@
+/* The task vzdump: has compute-agent back up each guest, runs the hook phases, and annotates and prunes. */
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/assist.msg.h"
+#include "atoll/backup/v1/guest.msg.h"
+#include "atoll/backup/v1/place.msg.h"
+#include "atoll/cluster/v1/cluster.msg.h"
+#include "core/jobs/settings.h"
+#include "jobs/jobs.h"
+#include "jobs/run.h"
+#include "pure/archive_name.h"
+
+/* The backup of one guest. For the phases of the job, it has only `run` and `place`. */
+struct dump {
+    struct backup_run *run;
+    Atoll__Backup__V1__GuestBackup *request;
+    const Atoll__Backup__V1__BackupPlace *place; /* NULL: not known yet */
+};
+
+static void add_variable(Atoll__Backup__V1__Hook *hook, const char *name, const char *value,
+                         struct atl_arena *arena)
+{
+    if (value != NULL)
+        pb_backup_hook_add_environment(hook, arena, NULL, atl_arena_format(arena, "%s=%s", name, value));
+}
+
+static Atoll__Backup__V1__Hook *build_hook(const struct dump *dump)
+{
+    struct backup_run *run = dump->run;
+    struct atl_arena *arena = &run->turn_arena;
+    Atoll__Backup__V1__Hook *hook = pb_backup_hook_new(arena);
+    const char *path = dump->place != NULL ? dump->place->path : NULL;
+    const char *file = path != NULL ? strrchr(path, '/') : NULL;
+    struct atl_archive_name name;
+    hook->script = run->options->script;
+    add_variable(hook, "STOREID", run->options->storage, arena);
+    add_variable(hook, "DUMPDIR",
+                 file != NULL ? atl_arena_strndup(arena, path, (size_t)(file - path)) : run->options->dumpdir,
+                 arena);
+    if (dump->request == NULL)
+        return hook;
+    add_variable(hook, "VMTYPE", run->guest.kind, arena);
+    add_variable(hook, "HOSTNAME", run->name, arena);
+    if (dump->place == NULL || run->spec->pipe)
+        return hook;
+    add_variable(hook, "TARGET", path != NULL ? path : dump->place->volid, arena);
+    if (file != NULL && atl_archive_name_parse(file + 1, &name))
+        add_variable(
+            hook, "LOGFILE",
+            atl_arena_format(arena, "%.*s.log", (int)((size_t)(file + 1 - path) + name.stem_length), path),
+            arena);
+    return hook;
+}
+
+static enum atl_code run_phase(const struct dump *dump, const char *phase, struct atl_error *err)
+{
+    Atoll__Backup__V1__HookRequest request = pb_backup_hook_request();
+    if (dump->run->options->script == NULL)
+        return ATL_OK;
+    request.hook = build_hook(dump);
+    pb_backup_hook_request_set_phase(&request, phase);
+    pb_backup_hook_request_set_user(&request, atl_task_parts(dump->run->task)->user);
+    if (dump->request != NULL) {
+        request.mode = dump->request->mode;
+        pb_backup_hook_request_set_vmid(&request, dump->request->vmid);
+    }
+    return backup_run_task(dump->run, &atl_rpc_backup_v1_GuestBackups_RunHook, &request.base, err);
+}
+
+/* For a phase whose failure changes nothing any more. */
+static void run_last_phase(const struct dump *dump, const char *phase)
+{
+    struct atl_error error = {0};
+    if (run_phase(dump, phase, &error) != ATL_OK)
+        backup_run_log(dump->run, "WARN", "%s", error.text);
+}
+
+static enum atl_code plan_place(struct dump *dump, const char *kind,
+                                const Atoll__Backup__V1__GuestBackup *backup, struct atl_error *err)
+{
+    struct atl_arena *arena = &dump->run->turn_arena;
+    Atoll__Backup__V1__PlanRequest request = pb_backup_plan_request();
+    const void *output = NULL;
+    if (backup->storage == NULL) {
+        Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(arena);
+        struct tm local = {0};
+        time_t when = (time_t)backup->time;
+        (void)localtime_r(&when, &local);
+        place->volid = place->path =
+            atl_arena_format(arena, "%s/%s", backup->dumpdir,
+                             atl_archive_name_build(kind, backup->vmid, &local, backup->compress, arena));
+        dump->place = place;
+        return ATL_OK;
+    }
+    request.storage = backup->storage;
+    pb_backup_plan_request_set_kind(&request, kind);
+    request.vmid = backup->vmid;
+    request.time = backup->time;
+    request.compress = backup->compress;
+    enum atl_code code =
+        backup_run_call(dump->run, &atl_rpc_backup_v1_BackupPlaces_Plan, &request.base, &output, err);
+    dump->place = output;
+    return code;
+}
+
+/* A node outside a cluster has only the row of the node. */
+static enum atl_code read_cluster_name(struct backup_run *run, const char **ret_name, struct atl_error *err)
+{
+    Atoll__Cluster__V1__GetStatusRequest request = pb_cluster_get_status_request();
+    const void *output = NULL;
+    enum atl_code code =
+        backup_run_call(run, &atl_rpc_cluster_v1_Cluster_GetStatus, &request.base, &output, err);
+    const Atoll__Cluster__V1__GetStatusReply *reply = output;
+    if (code == ATL_OK && reply->n_entry > 0 && strcmp(reply->entry[0]->type, "cluster") == 0)
+        *ret_name = reply->entry[0]->name;
+    return code;
+}
+
+static enum atl_code annotate(const struct dump *dump, struct atl_error *err)
+{
+    struct backup_run *run = dump->run;
+    const char *template = run->options->notes_template;
+    ATL_BUF_AT_EXIT struct atl_buf notes = {0};
+    Atoll__Backup__V1__AnnotateRequest request = pb_backup_annotate_request();
+    struct atl_param variables[] = {
+        {"cluster", "standalone node"},
+        {"guestname", run->name},
+        {"node", run->guest.node},
+        {"vmid", atl_arena_format(&run->turn_arena, "%" PRIu32, run->guest.vmid)}};
+    enum atl_code code = ATL_OK;
+    if (run->options->storage == NULL || (template == NULL && !run->options->protected_))
+        return ATL_OK;
+    if (template != NULL && strstr(template, "{{cluster}}") != NULL)
+        code = read_cluster_name(run, &variables[0].value, err);
+    if (code == ATL_OK && template != NULL)
+        code = backup_notes_expand(template, variables, ATL_COUNT(variables), &notes, err);
+    if (code != ATL_OK)
+        backup_run_log(run, "WARN", "the backup has no notes: %s", err->text);
+    request.volid = dump->place->volid;
+    request.notes = code == ATL_OK ? notes.data : NULL;
+    request.has_protected_ = request.protected_ = run->options->protected_;
+    pb_backup_annotate_request_set_limited(&request, run->spec->limited);
+    return backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_Annotate, &request.base, NULL, err);
+}
+
+static Atoll__Backup__V1__FinishFolderRequest folder_request(const struct dump *dump)
+{
+    Atoll__Backup__V1__FinishFolderRequest request = pb_backup_finish_folder_request();
+    request.backup = dump->request;
+    pb_backup_finish_folder_request_set_kind(&request, dump->run->guest.kind);
+    return request;
+}
+
+static enum atl_code prune(const struct dump *dump, struct atl_error *err)
+{
+    struct backup_run *run = dump->run;
+    char *retention = backup_settings_retention(run->spec->settings, &run->turn_arena);
+    Atoll__Backup__V1__PruneGuestRequest request = pb_backup_prune_guest_request();
+    const void *output = NULL;
+    if (!run->options->remove || run->spec->pipe || (run->options->storage == NULL && retention == NULL))
+        return ATL_OK;
+    if (run->options->storage == NULL) {
+        Atoll__Backup__V1__FinishFolderRequest folder = folder_request(dump);
+        folder.retention = retention;
+        return backup_run_task(run, &atl_rpc_backup_v1_JobAssist_FinishFolder, &folder.base, err);
+    }
+    request.storage = run->options->storage;
+    pb_backup_prune_guest_request_set_kind(&request, run->guest.kind);
+    request.vmid = run->guest.vmid;
+    request.retention = retention;
+    enum atl_code code =
+        backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_PruneGuest, &request.base, &output, err);
+    const Atoll__Backup__V1__ListBackupsReply *removed = output;
+    for (size_t i = 0; code == ATL_OK && i < removed->n_backup; i++)
+        backup_run_log(run, "INFO", "pruned %s", removed->backup[i]->volid);
+    return code;
+}
+
+static enum atl_code store_log(const struct dump *dump, struct atl_error *err)
+{
+    struct backup_run *run = dump->run;
+    if (run->options->storage == NULL) {
+        Atoll__Backup__V1__FinishFolderRequest folder = folder_request(dump);
+        pb_backup_finish_folder_request_set_log(&folder, run->log.data, run->log.length);
+        return backup_run_task(run, &atl_rpc_backup_v1_JobAssist_FinishFolder, &folder.base, err);
+    }
+    Atoll__Backup__V1__AnnotateRequest request = pb_backup_annotate_request();
+    request.volid = dump->place->volid;
+    pb_backup_annotate_request_set_log(&request, run->log.data, run->log.length);
+    return backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_Annotate, &request.base, NULL, err);
+}
+
+/* The new backup stays if a later step fails, but then no older one is pruned. */
+static enum atl_code write_backup(struct dump *dump, struct atl_error *err)
+{
+    struct backup_run *run = dump->run;
+    struct atl_error cause = {0};
+    enum atl_code code = plan_place(dump, run->guest.kind, dump->request, err);
+    if (code == ATL_OK)
+        code = run_phase(dump, "backup-start", err);
+    if (code == ATL_OK && atl_task_stopped(run->task))
+        code = atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    if (code != ATL_OK)
+        return code;
+    dump->request->hook = run->options->script != NULL ? build_hook(dump) : NULL;
+    code = backup_run_task(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err);
+    if (code != ATL_OK)
+        return code;
+    if (annotate(dump, &cause) != ATL_OK)
+        return atl_fail(err, cause.code, NULL,
+                        "the backup exists, but its notes or protection are missing: %s", cause.text);
+    if (prune(dump, &cause) != ATL_OK)
+        return atl_fail(err, cause.code, NULL, "the backup exists, but pruning failed: %s", cause.text);
+    return run_phase(dump, "backup-end", err);
+}
+
+static Atoll__Backup__V1__GuestBackup *build_request(struct backup_run *run, uint32_t vmid)
+{
+    long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    Atoll__Backup__V1__GuestBackup *request =
+        backup_settings_request(run->spec->settings, cores > 0 ? (uint32_t)cores : 1, &run->turn_arena);
+    request->vmid = vmid;
+    request->time = atl_clock_wall_seconds();
+    pb_backup_guest_backup_set_user(request, atl_task_parts(run->task)->user);
+    request->has_pipe = request->pipe = run->spec->pipe;
+    return request;
+}
+
+static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *result, struct atl_error *err)
+{
+    uint32_t vmid = run->guest.vmid;
+    struct dump dump = {.run = run, .request = build_request(run, vmid)};
+    struct atl_error cause = {0};
+    backup_run_log(run, "INFO", "Starting Backup of VM %" PRIu32 " (%s)", vmid, run->guest.kind);
+    enum atl_code code = write_backup(&dump, err);
+    int64_t seconds = atl_clock_wall_seconds() - dump.request->time;
+    if (code == ATL_OK) {
+        backup_run_log(run, "INFO",
+                       "Finished Backup of VM %" PRIu32 " (%02" PRId64 ":%02" PRId64 ":%02" PRId64 ")", vmid,
+                       seconds / 3600, seconds / 60 % 60, seconds % 60);
+        atl_buf_printf(result, "OK after %" PRId64 " s: %s", seconds, dump.place->volid);
+    } else {
+        backup_run_log(run, "ERROR", "Backup of VM %" PRIu32 " failed - %s", vmid, err->text);
+        run_last_phase(&dump, "backup-abort");
+    }
+    if (dump.place != NULL && !run->spec->pipe && store_log(&dump, &cause) != ATL_OK && code == ATL_OK)
+        backup_run_log(run, "WARN", "cannot store the log: %s", cause.text);
+    run_last_phase(&dump, "log-end");
+    /* The time is part of the name, so the guest's next backup must not begin in the same second. */
+    while (run->done + 1 == run->spec->n_vmid && atl_clock_wall_seconds() == dump.request->time)
+        (void)atl_loop_wait(atl_task_loop(run->task), NULL, 20 * ATL_MS);
+    return code;
+}
+
+/* Hook scripts get the folder of the storage in the phases after job-init. */
+static enum atl_code run_job_phase(struct backup_run *run, const char *phase, struct atl_error *err)
+{
+    struct dump dump = {.run = run};
+    if (run->options->script != NULL && strcmp(phase, "job-init") != 0 &&
+        plan_place(&dump, "qemu", build_request(run, run->spec->vmid[0]), NULL) != ATL_OK)
+        dump.place = NULL; /* the turn of each guest reports the cause */
+    return run_phase(&dump, phase, err);
+}
+
+static enum atl_code run_job(struct backup_run *run, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    enum atl_code code = backup_run_lock(run, err);
+    if (code != ATL_OK || run->spec->n_vmid == 0)
+        return code;
+    code = run_job_phase(run, "job-init", err);
+    if (code == ATL_OK)
+        code = run_job_phase(run, "job-start", err);
+    if (code == ATL_OK)
+        code = backup_run_each(run, back_up_guest, err);
+    if (code == ATL_OK)
+        return run_job_phase(run, "job-end", err);
+    if (run_job_phase(run, "job-abort", &cause) != ATL_OK)
+        backup_run_log(run, "WARN", "%s", cause.text);
+    return code;
+}
+
+enum atl_code backup_task_vzdump(struct atl_task *task, const uint8_t *spec, size_t size,
+                                 struct atl_error *err)
+{
+    ATL_CLEANUP(backup_run_done) struct backup_run run;
+    enum atl_code code = backup_run_init(&run, task, spec, size, err);
+    if (code != ATL_OK)
+        return code;
+    run.title = "Backup";
+    run.lock_name = "vzdump";
+    backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",
+                   run.spec->job != NULL ? " " : "", run.spec->job != NULL ? run.spec->job : "",
+                   run.spec->n_vmid, run.options->mode,
+                   run.options->storage != NULL ? run.options->storage : run.options->dumpdir);
+    return backup_run_finish(&run, run_job(&run, err), err);
+}

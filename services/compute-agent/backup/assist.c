@@ -1,0 +1,220 @@
+/* The service JobAssist: the steps of a backup job that need root. backup-agent is not trusted. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/assist.msg.h"
+#include "backup/backup.h"
+#include "io/fs.h"
+#include "io/process.h"
+#include "pure/archive_name.h"
+#include "pure/codec.h"
+#include "pure/retention.h"
+
+enum { LINES_MAX = 1000, OUTPUT_MAX = 64 << 10 };
+#define MAIL_TIMEOUT (2 * ATL_MINUTE)
+
+static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backup__V1__FollowRequest *follow,
+                               struct atl_arena *arena, Atoll__Backup__V1__FollowReply *reply,
+                               struct atl_error *err)
+{
+    struct atl_task_info *info = atl_arena_new(arena, struct atl_task_info);
+    struct atl_task_log_part part = {.start = follow->start, .limit = LINES_MAX};
+    enum atl_code code = atl_task_status(compute->reader, follow->upid, info, err);
+    if (code == ATL_OK && strstr(info->parts.type, "backup") == NULL)
+        code = atl_fail(err, ATL_E_DENIED, "upid", "the task is not part of a backup");
+    if (code == ATL_OK) /* after the status, so that no line is missed */
+        code = atl_task_read_log(compute->reader, follow->upid, arena, &part, err);
+    if (code != ATL_OK)
+        return code;
+    pb_backup_follow_reply_set_line(reply, part.lines, part.count);
+    if (info->progress >= 0) {
+        pb_backup_follow_reply_set_progress(reply, info->progress);
+        reply->progress_text = info->progress_text;
+    }
+    if (info->state == ATL_TASK_STOPPED && part.start + part.count >= part.total)
+        reply->exit = info->exit;
+    return ATL_OK;
+}
+
+static void handle_follow(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Backup__V1__FollowReply reply = pb_backup_follow_reply();
+    struct atl_error error = {0};
+    if (read_task(user, (const void *)input, atl_request_arena(request), &reply, &error) != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+    else
+        atl_request_reply(request, &reply.base);
+}
+
+static enum atl_code send_mail(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const Atoll__Backup__V1__Mail *mail =
+        (const void *)atl_unpack(&atl_msg_backup_v1_Mail, spec, size, &arena);
+    if (mail == NULL || mail->n_recipient == 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    const char **argv = atl_arena_array(&arena, const char *, mail->n_recipient + 4);
+    argv[0] = "sendmail";
+    argv[1] = "-i"; /* a line with a single dot does not end the mail */
+    argv[2] = "--";
+    for (size_t i = 0; i < mail->n_recipient; i++) {
+        argv[3 + i] = mail->recipient[i];
+        atl_buf_printf(&text, i == 0 ? "To: %s" : ",\n %s", mail->recipient[i]);
+    }
+    atl_buf_printf(&text,
+                   "\nFrom: Atoll <root>\nSubject: %s\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n"
+                   "Content-Type: text/plain; charset=UTF-8\nContent-Transfer-Encoding: 8bit\n\n",
+                   mail->subject);
+    if (mail->body.len > 0)
+        atl_buf_add(&text, mail->body.data, mail->body.len);
+    const struct atl_process_options options = {.argv = argv,
+                                                .input = text.data,
+                                                .input_size = text.length,
+                                                .capture = OUTPUT_MAX,
+                                                .timeout = MAIL_TIMEOUT};
+    enum atl_code code = atl_process_run(&options, NULL, NULL, err);
+    if (code == ATL_E_ABSENT)
+        return atl_fail(err, code, NULL, "this node has no sendmail; install a mail server such as postfix");
+    if (code == ATL_OK)
+        atl_task_log(task, "sent the mail '%s'", mail->subject);
+    return code;
+}
+
+struct archive {
+    const char *file;
+    size_t stem_length;
+    int64_t local_time;
+};
+
+static int newest_first(const void *a, const void *b)
+{
+    const struct archive *left = a;
+    const struct archive *right = b;
+    return (left->local_time < right->local_time) - (left->local_time > right->local_time);
+}
+
+static struct archive *list_archives(DIR *folder, const Atoll__Backup__V1__FinishFolderRequest *request,
+                                     struct atl_arena *arena, size_t *ret_count)
+{
+    struct archive *archives = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        struct atl_archive_name name;
+        if (!atl_archive_name_parse(entry->d_name, &name) || !name.standard ||
+            name.vmid != request->backup->vmid || strcmp(name.kind, request->kind) != 0)
+            continue;
+        archives = atl_arena_grow(arena, archives, count, &capacity, sizeof *archives);
+        archives[count++] =
+            (struct archive){atl_arena_strdup(arena, entry->d_name), name.stem_length, timegm(&name.time)};
+    }
+    if (count > 0)
+        qsort(archives, count, sizeof *archives, newest_first);
+    *ret_count = count;
+    return archives;
+}
+
+static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
+                                  const Atoll__Backup__V1__FinishFolderRequest *request,
+                                  struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_retention retention;
+    size_t count = 0;
+    int fd = dirfd(folder);
+    enum atl_code code = atl_retention_parse(request->retention, &retention, err);
+    if (code != ATL_OK)
+        return code;
+    const struct archive *archives = list_archives(folder, request, &arena, &count);
+    struct atl_retained *marks = atl_arena_array(&arena, struct atl_retained, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        marks[i].local_time = archives[i].local_time;
+        marks[i].protected =
+            faccessat(fd, atl_arena_format(&arena, "%s.protected", archives[i].file), F_OK, 0) == 0;
+    }
+    atl_retention_apply(&retention, marks, count);
+    for (size_t i = 0; i < count; i++) {
+        const char *file = archives[i].file;
+        if (marks[i].keep || marks[i].protected)
+            continue;
+        if (unlinkat(fd, file, 0) != 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
+        (void)unlinkat(fd, atl_arena_format(&arena, "%.*s.log", (int)archives[i].stem_length, file), 0);
+        (void)unlinkat(fd, atl_arena_format(&arena, "%s.notes", file), 0);
+        atl_task_log(task, "pruned %s", file);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code write_log(int folder_fd, const Atoll__Backup__V1__FinishFolderRequest *request,
+                               struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct tm local = {0};
+    time_t when = (time_t)request->backup->time;
+    (void)localtime_r(&when, &local);
+    const char *archive = atl_archive_name_build(request->kind, request->backup->vmid, &local, NULL, &arena);
+    const struct atl_fs_write_options options = {.folder_fd = &folder_fd, .open_flags = O_CREAT | O_EXCL};
+    return atl_fs_write(atl_arena_format(&arena, "%.*s.log", (int)strcspn(archive, "."), archive),
+                        request->log.data, request->log.len, &options, err);
+}
+
+static enum atl_code finish_folder(struct atl_task *task, const uint8_t *spec, size_t size,
+                                   struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Backup__V1__FinishFolderRequest *request =
+        (const void *)atl_unpack(&atl_msg_backup_v1_FinishFolderRequest, spec, size, &arena);
+    if (request == NULL || request->backup->dumpdir == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    DIR *folder = opendir(request->backup->dumpdir);
+    if (folder == NULL)
+        return atl_fail(err, ATL_E_IO, "dumpdir", "cannot open '%s': %s", request->backup->dumpdir,
+                        strerror(errno));
+    enum atl_code code = request->log.len > 0 ? write_log(dirfd(folder), request, err) : ATL_OK;
+    if (code == ATL_OK && request->retention != NULL)
+        code = prune_folder(task, folder, request, err);
+    (void)closedir(folder);
+    return code;
+}
+
+static void handle_send_mail(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    compute_backup_task_reply(user, request, "backupmail", 0, "root@pam", input);
+}
+
+static void handle_finish_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    compute_backup_task_reply(user, request, "backupfolder", 0, "root@pam", input);
+}
+
+static void handle_test_restore(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    (void)user;
+    struct atl_error error = {0};
+    (void)atl_fail(&error, ATL_E_UNIMPLEMENTED, NULL, "test restores are not implemented");
+    atl_request_fail(request, &error, NULL);
+}
+
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    static const struct atl_handler handlers[] = {{"Follow", handle_follow},
+                                                  {"SendMail", handle_send_mail},
+                                                  {"FinishFolder", handle_finish_folder},
+                                                  {"TestRestore", handle_test_restore}};
+    (void)err;
+    *ret_self = compute;
+    atl_bus_serve(compute->bus, &atl_svc_backup_v1_JobAssist, handlers, ATL_COUNT(handlers), compute);
+    return ATL_OK;
+}
+
+static const struct atl_task_type tasks[] = {{"backupmail", send_mail}, {"backupfolder", finish_folder}};
+
+const struct compute_module compute_job_assist_module = {
+    .name = "job-assist", .open = open_module, .tasks = tasks, .task_count = ATL_COUNT(tasks)};

@@ -1,0 +1,220 @@
+#!/usr/bin/python3
+"""vzdump, backup jobs, their reports and their commands. The node has a sendmail that only writes files."""
+import shutil
+import subprocess
+import time
+import unittest
+import urllib.parse
+from pathlib import Path
+from typing import Any
+
+import support_path  # noqa: F401
+from support.deploy import guests
+from support.node import NodeEnv
+from support.paths import binary
+from support.rest import ApiError, Rest, TaskError
+from support.wait import wait_for, wait_for_api
+
+NOT_FOUND = 5  # an exit code of atoll
+NEVER = "2200-01-01"
+# Records each phase. The files fail-PHASE-VMID and hold-PHASE-VMID make it fail or wait.
+HOOK = """#!/bin/sh
+cd {folder}
+echo "$1|$2|$3|$STOREID|$DUMPDIR|$VMTYPE|$HOSTNAME|$TARGET|$LOGFILE" >>phases
+while [ -e "hold-$1-$3" ]; do sleep 0.05; done
+[ ! -e "fail-$1-$3" ] || {{ echo "refused by the script" >&2; exit 1; }}
+"""
+SENDMAIL = '#!/bin/sh\n{{ echo "$*"; cat; }} >{folder}/new-$$ && mv {folder}/new-$$ {folder}/mail-$$\n'
+
+
+class BackupJobs(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.env = env = NodeEnv()
+        cls.addClassCleanup(env.stop)
+        cls.rest = env.rest
+        cls.folder = Path(env.folder, "scripts")
+        cls.folder.mkdir()
+        cls.hook = str(cls.folder / "hook")
+        for name, text in (("hook", HOOK), ("sendmail", SENDMAIL)):
+            (cls.folder / name).write_text(text.format(folder=cls.folder))
+            (cls.folder / name).chmod(0o755)
+        env.run("mount", "--bind", str(cls.folder), "/usr/local/sbin")  # first in the search path, only on this node
+        guests.make_storage(env.rest, env.node, env.quiet)
+        cls.dump = Path(env.node.state_dir, "backups", "dump")
+        cls.dump.parent.mkdir()
+        env.rest.post("/storage", storage="backups", type="dir", path=str(cls.dump.parent), content="backup")
+        disks = {"scsi0": "local:0.004", "scsi1": "local:0.004,backup=0", "ide2": "none,media=cdrom"}
+        for vmid in (100, 101):
+            env.rest.wait(env.rest.post(env.path("qemu"), vmid=vmid, name=f"vm{vmid}", memory=64, **disks))
+
+    def setUp(self) -> None:
+        for pattern in ("phases", "mail-*", "fail-*", "hold-*"):
+            for file in self.folder.glob(pattern):
+                file.unlink()
+        for file in self.dump.glob("*"):
+            file.unlink()
+
+    def phases(self) -> list[list[str]]:
+        file = self.folder / "phases"
+        return [line.split("|") for line in file.read_text().splitlines()] if file.exists() else []
+
+    def mails(self) -> list[str]:
+        return [file.read_text() for file in self.folder.glob("mail-*")]
+
+    def start(self, **options: Any) -> str:
+        return self.rest.post(self.env.path("vzdump"), **options)
+
+    def log(self, upid: str) -> str:
+        return "\n".join(self.rest.log_of(self.env.path("tasks", urllib.parse.quote(upid, safe=""))))
+
+    def add_job(self, name: str, path: str = "/cluster/backup", **options: Any) -> None:
+        self.rest.post(path, **{"id": name, "schedule": NEVER, "storage": "backups", **options})
+        self.addCleanup(self.rest.delete, f"{path}/{name}")
+
+    def run_of(self, job: str) -> dict[str, Any]:
+        return next((row for row in self.rest.get("/cluster/backup-info/runs") if row["id"] == job), {})
+
+    def result_of(self, job: str, seconds: float = 120) -> dict[str, Any]:
+        return wait_for_api(f"the end of {job}", seconds,
+                            lambda: (row := self.run_of(job))["status"] == "idle" and row["result"] and row)
+
+    def refused(self, status: int, text: str, call: Any, *args: Any, **params: Any) -> None:
+        with self.subTest(params=params):
+            with self.assertRaises(ApiError) as caught:
+                call(*args, **params)
+            self.assertEqual(caught.exception.status, status, caught.exception)
+            self.assertIn(text, str(caught.exception))
+
+    def shell(self, line: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+        """Runs a line with the links of the build in PATH."""
+        done = self.env.run("env", f"ATOLL_RUN_DIR={self.env.node.run_dir}", f"TMPDIR={self.folder}",
+                            f"PATH={Path(binary('vzdump')).parent}:/usr/bin:/bin", "bash", "-o", "pipefail", "-ec",
+                            f"cd {self.folder}; {line}", check=False, timeout=240)
+        self.assertTrue(not check or done.returncode == 0, done.stdout + done.stderr)
+        return done
+
+    def test_jobs_are_stored_and_changed(self) -> None:
+        self.env.atoll("store", "put", "jobs.cfg", "-", text_in="realm-sync: corp\n\trealm corp\n\tschedule hourly\n")
+        self.add_job("night", schedule="2200-01-01 02:30", vmid="100,999", comment="a # b",
+                     fleecing="1,storage=local", **{"prune-backups": "keep-last=2", "exclude-path": ["/a b", "*.tmp"]})
+        job = self.rest.get("/cluster/backup/night")
+        self.assertEqual([job], self.rest.get("/cluster/backup"))
+        self.assertEqual((job["prune-backups"], job["fleecing"], job["exclude-path"], job["comment"], job["enabled"]),
+                         ({"keep-last": 2}, {"enabled": 1, "storage": "local"}, ["/a b", "*.tmp"], "a # b", 1))
+        times = self.rest.get("/cluster/jobs/schedule-analyze", schedule=job["schedule"])
+        self.assertEqual([row["timestamp"] for row in times], [job["next-run"]])
+        vm, missing = self.rest.get("/cluster/backup/night/included_volumes")["children"]
+        self.assertEqual({row["id"]: row["included"] for row in vm["children"]},
+                         {"100:scsi0": True, "100:scsi1": False, "100:ide2": False})
+        self.assertEqual((vm["name"], missing["type"]), ("vm100", "unknown"))
+        uncovered = "/cluster/backup-info/not-backed-up"
+        self.assertIn({"vmid": 101, "name": "vm101", "type": "qemu"}, self.rest.get(uncovered))
+        self.assertNotIn(100, [row["vmid"] for row in self.rest.get(uncovered)])
+        self.rest.put("/cluster/backup/night", all=1, enabled=0, starttime="3:15", dow="sun,mon", delete="comment")
+        job = self.rest.get("/cluster/backup/night")
+        self.assertEqual((job["schedule"], {"vmid", "comment", "next-run"} & set(job)), ("mon,sun 3:15", set()))
+        self.assertIn(100, [row["vmid"] for row in self.rest.get(uncovered)])
+        self.assertIn("\trealm corp\n", self.env.atoll("store", "show", "jobs.cfg").stdout)
+        self.assertIn("mon,sun 3:15", self.env.atoll("backup", "jobs", "--output", "table").stdout)
+
+    def test_bad_input_is_refused_by_name(self) -> None:
+        good = {"schedule": NEVER, "storage": "backups", "vmid": "100"}
+        for text, params in (("invalid hour '25'", {"schedule": "25:00"}), ("cannot be combined", {"all": 1}),
+                             ("does not exist", {"storage": "absent"}), ("does not accept", {"storage": "local"}),
+                             ("unknown variable", {"notes-template": "{{host}}"}), ("either", {"dumpdir": "/srv"}),
+                             ("line break", {"comment": "a\n\tscript /bin/sh"}), ("fleecing", {"fleecing": "1"}),
+                             ("absolute path", {"script": "hook"})):
+            self.refused(400, text, self.rest.post, "/cluster/backup", **{**good, **params})
+        self.assertEqual(self.rest.get("/cluster/backup"), [])
+        self.refused(400, "select guests", self.start, storage="backups")
+        self.refused(400, "only with the command", self.start, vmid=100, dumpdir="/srv", stdout=1)
+        self.refused(500, "guest 999 does not exist", self.start, vmid="100,999", storage="backups")
+        self.refused(500, "No such job", self.rest.put, "/cluster/backup/absent", enabled=0)
+
+    def test_options_need_their_privileges(self) -> None:
+        self.rest.post("/access/users", userid="bob@pve", password="a good one")
+        self.addCleanup(self.rest.delete, "/access/users/bob@pve")
+        self.rest.put("/access/acl", path="/vms/100", users="bob@pve", roles="PVEVMUser")
+        bob = Rest(self.env.node.url, self.env.ca)
+        bob.login("bob@pve", "a good one")
+        path = self.env.path("vzdump")
+        self.refused(403, "Datastore.AllocateSpace", bob.post, path, vmid=100, storage="backups")
+        self.refused(403, "Datastore.Audit", bob.get, path + "/defaults", storage="backups")
+        self.rest.put("/access/acl", path="/storage/backups", users="bob@pve", roles="PVEDatastoreUser")
+        self.refused(403, "/vms/101, VM.Backup", bob.post, path, vmid=101, storage="backups")
+        self.refused(403, "Sys.Modify", bob.post, path, vmid=100, dumpdir="/srv")
+        self.refused(403, "Datastore.Allocate)", bob.post, path, vmid=100, storage="backups",
+                     **{"prune-backups": "keep-last=1"})
+        for option in ({"script": self.hook}, {"tmpdir": "/srv"}, {"bwlimit": 0}, {"stop": 1}, {"job-id": "x"}):
+            self.refused(403, "Sys.Modify", bob.post, path, vmid=100, storage="backups", **option)
+        upid = bob.post(path, exclude="100", storage="backups")
+        self.assertEqual(bob.wait(upid), "OK")
+        self.assertIn("0 selected", self.log(upid))
+
+    def test_the_node_has_defaults(self) -> None:
+        copy = Path(self.env.folder, "etc")
+        self.addCleanup(shutil.rmtree, copy)
+        self.env.run("cp", "-a", "/etc", str(copy))
+        (copy / "vzdump.conf").write_bytes(b"# ours\r\nstorage: backups\r\nMode = stop\r\nmaxfiles: 3\r\nionice: 9\r\n")
+        self.env.run("mount", "--bind", str(copy), "/etc")
+        self.addCleanup(self.env.run, "umount", "-l", "/etc")
+        defaults = self.rest.get(self.env.path("vzdump", "defaults"))
+        self.assertEqual([defaults[key] for key in ("storage", "mode", "prune-backups", "ionice", "lockwait")],
+                         ["backups", "stop", "keep-last=3", 7, 180])
+        self.assertIn("/etc/vzdump.conf:5: 'ionice'", self.env.atoll("backup", "defaults").stderr)
+
+    def test_lock_and_stop(self) -> None:
+        (self.folder / "hold-backup-start-100").touch()
+        first = self.start(vmid="100,101", storage="backups", script=self.hook)
+        wait_for("the script", 60, lambda: len(self.phases()) == 3)
+        with self.assertRaisesRegex(TaskError, "lockwait"):
+            self.rest.wait(self.start(vmid=101, storage="backups", lockwait=0))
+        self.shell("vzdump --stop")
+        with self.assertRaises(TaskError):
+            self.rest.wait(first)
+        self.assertNotIn("101", [phase[2] for phase in self.phases()])
+        self.assertEqual(list(self.dump.glob("*.vma")), [])
+
+    def test_a_scheduled_run_happens_once_and_its_failure_is_reported(self) -> None:
+        self.env.atoll("access", "update-user", "root@pam", "--email", "admin@example.org")
+        for name in ("hold-job-start-", "fail-backup-start-100", "fail-backup-start-101"):
+            (self.folder / name).touch()
+        self.add_job("soon", schedule="*:*:*", vmid="100,101", script=self.hook)
+        wait_for("the first run", 60, lambda: len(self.phases()) == 2)
+        self.rest.put("/cluster/backup/soon", enabled=0)
+        self.env.wait_restarted(self.env.kill("backup-agent"), 60)
+        (self.folder / "hold-job-start-").unlink()
+        run = self.result_of("soon")
+        self.assertEqual(run["result"], "failed")
+        self.assertRegex(run["message"], "2 of 2 failed; guest 100: .*refused by the script")
+        self.assertEqual([" ".join(phase[:3]).strip() for phase in self.phases()],
+                         ["job-init", "job-start",
+                          *(f"{phase} snapshot {vmid}" for vmid in (100, 101)
+                            for phase in ("backup-start", "backup-abort", "log-end")), "job-end"])
+        mail, = self.mails()
+        for text in ("-i -- admin@example.org\n", f"Subject: Backup failed on {self.env.name} (job soon)\n", "vm101"):
+            self.assertIn(text, mail)
+        self.assertIn("soon failed", self.env.atoll("cluster", "status", "--output", "table").stdout)
+        self.assertEqual(len(list(self.dump.glob("*.log"))), 2)
+
+    def test_a_run_that_falls_into_a_downtime_is_made_up(self) -> None:
+        (self.folder / "fail-job-init-").touch()
+        due = int(time.time()) + 5
+        self.add_job("late", schedule=time.strftime("%F %T UTC", time.gmtime(due)), vmid="100", script=self.hook,
+                     mailto="ops@example.org,root")
+        wait_for("the scheduler to see the job", 60,
+                 lambda: self.env.atoll("store", "show", ".state/backup/jobs/late", check=False).returncode != NOT_FOUND)
+        if time.time() >= due and not self.run_of("late"):  # a slow machine: the event came before the job
+            self.rest.post("/cluster/backup/late/run")
+        service = f"{self.env.node.run_dir}/sv/atoll-backup-agent"
+        self.env.run("sv", "-w", "60", "down", service)
+        wait_for("the time of the run", 60, lambda: time.time() > due + 1)
+        self.env.run("sv", "up", service)
+        self.assertIn("job-init", self.result_of("late")["message"])
+        self.assertEqual([phase[0] for phase in self.phases()], ["job-init", "job-abort"])
+        self.assertIn("-i -- ops@example.org root\n", self.mails()[0])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
