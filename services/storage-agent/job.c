@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
+#include "backup/server.h"
 #include "storage.h"
 #include "tree/cache_text.h"
 
@@ -14,11 +15,13 @@ enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "the storage-agent is waiting for config-store, try again");
     const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, "storage.cfg");
-    if (file == NULL || file->size == 0)
-        return storage_config_read(NULL, 0, arena, ret_config, err);
+    size_t size = file != NULL ? file->size : 0;
     /* Copy the text, because the tree cache may change while a thread reads it. */
-    const char *text = atl_arena_copy(arena, file->bytes, file->size);
-    return storage_config_read(text, file->size, arena, ret_config, err);
+    const char *text = size > 0 ? atl_arena_copy(arena, file->bytes, size) : NULL;
+    enum atl_code code = storage_config_read(text, size, arena, ret_config, err);
+    if (code == ATL_OK)
+        storage_read_secrets(agent, ret_config, arena);
+    return code;
 }
 
 struct storage_job *storage_job_new(struct storage_agent *agent, struct atl_request *request,
@@ -125,7 +128,7 @@ enum atl_code storage_job_storage(struct storage_job *job, const char *id, enum 
 enum atl_code storage_job_volume(struct storage_job *job, const char *storage, const char *volume,
                                  const char *field)
 {
-    if (storage == NULL || strchr(volume, ':') != NULL) {
+    if (storage == NULL || volume[strcspn(volume, ":/")] == ':') {
         job->code = storage_volume_parse(volume, field, &job->volume, &job->err);
         if (job->code == ATL_OK && storage != NULL && strcmp(storage, job->volume.storage) != 0)
             job->code = atl_fail(&job->err, ATL_E_INVALID, field, "volume '%s' is not on storage '%s'",

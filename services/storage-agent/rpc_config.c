@@ -4,6 +4,7 @@
 
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "backup/server.h"
 #include "pure/codec.h"
 #include "storage.h"
 #include "tree/txn.h"
@@ -12,11 +13,20 @@
 
 typedef enum atl_code change_fn(struct storage_job *job, const struct storage_change *change);
 
+/* job->extra is the change to the secrets of a pbs storage, or NULL. */
+
+static bool is_server(const char *type)
+{
+    const struct storage_driver *driver = storage_driver_find(type);
+    return driver != NULL && driver->is_backup_server;
+}
+
 /* An edit of storage.cfg. Lives in the job's arena. */
 struct edit_op {
     struct storage_job *job;
     change_fn *apply;
-    bool has_result; /* the last transaction has succeeded or failed */
+    char **ret_config; /* the field of the answer, or NULL */
+    bool has_result;   /* the last transaction has succeeded or failed */
 };
 
 static enum atl_code build_transaction(struct atl_request *request, const ProtobufCMessage *input,
@@ -40,6 +50,8 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     else
         atl_txn_absent(txn, FILE_PATH);
     atl_txn_put(txn, FILE_PATH, text.length > 0 ? text.data : "", text.length);
+    if (job->extra != NULL)
+        storage_server_write(job, job->extra, txn);
     return ATL_OK;
 }
 
@@ -57,6 +69,8 @@ static void finish_edit(const struct atl_error *error, const struct atl_errors *
     struct storage_job *job = op->job;
     if (op->has_result && storage_read_config(job->agent, &job->arena, &job->config, NULL) == ATL_OK)
         storage_job_warn(job);
+    if (error == NULL && job->extra != NULL && op->ret_config != NULL)
+        *op->ret_config = storage_server_report(job, job->extra);
     if (error != NULL)
         atl_request_fail(job->request, error, errors);
     else
@@ -70,10 +84,10 @@ static void discard_edit(void *user)
     storage_job_free(op->job);
 }
 
-static void begin_edit(struct storage_job *job, change_fn *apply)
+static void begin_edit(struct storage_job *job, change_fn *apply, char **ret_config)
 {
     struct edit_op *op = atl_arena_new(&job->arena, struct edit_op);
-    *op = (struct edit_op){.job = job, .apply = apply};
+    *op = (struct edit_op){.job = job, .apply = apply, .ret_config = ret_config};
     const struct atl_edit edit = {.request = job->request,
                                   .input = job->input,
                                   .make = build_transaction,
@@ -96,13 +110,28 @@ static void on_activated(struct storage_job *job)
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else
-        begin_edit(job, add_storage);
+        begin_edit(job, add_storage, &((Atoll__Storage__V1__CreateReply *)job->output)->config);
 }
 
 /* Creates the folders before the storage is added, so that a failure leaves the tree unchanged. */
 static void activate_new(struct storage_job *job)
 {
-    job->code = job->driver->activate(job->storage, &job->err);
+    job->code = job->extra != NULL ? storage_server_probe(job, job->extra)
+                                   : job->driver->activate(job->storage, &job->err);
+}
+
+/* Replaces the job's input with a copy that has no secrets. */
+static void prepare_new_server(struct storage_job *job)
+{
+    Atoll__Storage__V1__CreateRequest *create = atl_arena_copy(&job->arena, job->input, sizeof *create);
+    struct storage_server_change *change = storage_server_prepare(job, create->storage, create->config);
+    create->config = change->settings;
+    job->input = &create->base;
+    job->extra = change;
+    if (job->code == ATL_OK && (change->settings->server == NULL || change->secrets.password == NULL))
+        job->code =
+            atl_fail(&job->err, ATL_E_INVALID, change->settings->server == NULL ? "server" : "password",
+                     "property is missing and it is not optional");
 }
 
 void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -113,7 +142,10 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
     const Atoll__Storage__V1__CreateRequest *create = (const void *)input;
     struct atl_buf text = {0};
     struct storage_change change = {.ret_text = &text, .errors = &job->errors, .err = &job->err};
-    job->code = add_storage(job, &change);
+    if (is_server(create->type))
+        prepare_new_server(job);
+    if (job->code == ATL_OK)
+        job->code = add_storage(job, &change);
     if (job->code == ATL_OK) /* parse the new text to get the storage with its defaults */
         job->code = storage_config_read(atl_arena_strndup(&job->arena, text.data, text.length), text.length,
                                         &job->arena, &job->config, &job->err);
@@ -122,6 +154,7 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
         storage_job_fail(job);
         return;
     }
+    storage_read_secrets(job->agent, &job->config, &job->arena);
     Atoll__Storage__V1__CreateReply *reply = pb_storage_create_reply_new(&job->arena);
     reply->storage = create->storage;
     reply->type = create->type;
@@ -133,7 +166,7 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
     }
     job->code = ATL_OK; /* disabled or for other nodes: no folders are needed here */
     job->err = (struct atl_error){0};
-    begin_edit(job, add_storage);
+    on_activated(job);
 }
 
 /* --- update and delete --- */
@@ -154,7 +187,18 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
     reply->storage = update->storage;
     reply->type = atl_arena_strdup(&job->arena, storage != NULL ? storage->type_name : "");
     job->output = &reply->base;
-    begin_edit(job, change_settings);
+    if (storage != NULL && is_server(storage->type_name)) {
+        Atoll__Storage__V1__UpdateRequest *copy = atl_arena_copy(&job->arena, update, sizeof *copy);
+        struct storage_server_change *change = storage_server_prepare(job, update->storage, update->config);
+        change->removed = update->delete_;
+        copy->config = change->settings;
+        job->input = &copy->base;
+        job->extra = change;
+    }
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        begin_edit(job, change_settings, &reply->config);
 }
 
 static enum atl_code remove_storage(struct storage_job *job, const struct storage_change *change)
@@ -170,7 +214,14 @@ void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *inp
         return;
     Atoll__Task__V1__Nothing *nothing = pb_task_nothing_new(&job->arena);
     job->output = &nothing->base;
-    begin_edit(job, remove_storage);
+    const struct storage_definition *storage =
+        storage_config_find(&job->config, ((const Atoll__Storage__V1__DeleteRequest *)input)->storage);
+    if (storage != NULL && is_server(storage->type_name)) {
+        struct storage_server_change *change = storage_server_prepare(job, storage->id, NULL);
+        change->removes_storage = true;
+        job->extra = change;
+    }
+    begin_edit(job, remove_storage, NULL);
 }
 
 /* --- get and list --- */

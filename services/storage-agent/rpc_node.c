@@ -6,7 +6,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
-#include "backup/backup.h"
+#include "backup/listing.h"
 #include "storage.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};

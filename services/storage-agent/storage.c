@@ -80,9 +80,9 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .urgent_types = urgent_tasks,
                                       .user = agent};
     storage_driver_set_node(program->node);
-    agent->tree_cache =
-        atl_tree_cache_open(agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg",
-                                                              "ha/resources.cfg", "nodes/", NULL});
+    agent->tree_cache = atl_tree_cache_open(
+        agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg",
+                                          "priv/storage/", "corosync.conf", "nodes/", NULL});
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){

@@ -6,7 +6,8 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/job.pb-c.h"
-#include "backup/backup.h"
+#include "backup/listing.h"
+#include "backup/server.h"
 #include "source.h"
 #include "storage.h"
 
@@ -21,6 +22,8 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
         code = storage_config_require(&ret_target->config, storage, &ret_target->storage, err);
     if (code == ATL_OK)
         code = storage_driver_require(ret_target->storage, &ret_target->driver, err);
+    if (code == ATL_OK && ret_target->driver->is_backup_server)
+        code = storage_fetch_password(task, &ret_target->config, storage, arena, err);
     return code;
 }
 

@@ -8,12 +8,14 @@ from errors import ContractError
 
 DIR_SETTINGS = """path content-dirs nodes shared disable content prune-backups format mkdir max-protected-backups bwlimit
                   preallocation create-base-path create-subdirs is_mountpoint""".split()
+PBS_SETTINGS = """server port datastore namespace username password fingerprint encryption-key master-pubkey nodes
+                  disable content prune-backups max-protected-backups bwlimit""".split()
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]
 RULES = {"node-affinity": [*RULE_SETTINGS, "nodes", "strict"], "resource-affinity": [*RULE_SETTINGS, "affinity"]}
 
 # For each message: the types that are implemented, and the fields of each.
 VARIANTS = {
-    "atoll.storage.v1.Config": {"dir": DIR_SETTINGS},
+    "atoll.storage.v1.Config": {"dir": DIR_SETTINGS, "pbs": PBS_SETTINGS},
     "atoll.ha.v1.AddRuleRequest": RULES,
     "atoll.ha.v1.SetRuleRequest": RULES,
 }

@@ -233,6 +233,7 @@ static const char *const table[][2] = {
     {"GET /cluster/@(mapping|qemu)/*", "PVE@(Admin|Auditor|Mapping*)"},
     {"* /cluster/@(mapping|qemu)/*", "PVEMappingAdmin"},
     {"* " STORAGE "/snippets/*", "PVE@(Admin|DatastoreAdmin)"},
+    {"GET /storage/{storage}/keys", ""},
     {"* /storage*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET " STORAGE "*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
     {"* " STORAGE "/@(content*|prunebackups)", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "backup/backup.h"
+#include "backup/listing.h"
 #include "pure/archive_name.h"
 
 enum { PROTECTED_DEFAULT = 5 };

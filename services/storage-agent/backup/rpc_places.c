@@ -4,7 +4,8 @@
 
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/task/v1/common.msg.h"
-#include "backup/backup.h"
+#include "backup/listing.h"
+#include "backup/server.h"
 
 enum { LOG_MAX = 4 << 20 };
 
@@ -210,4 +211,5 @@ void storage_serve_backups(struct storage_agent *agent)
     };
     atl_bus_serve(agent->bus, &atl_svc_backup_v1_BackupPlaces, handlers, ATL_COUNT(handlers), agent);
     storage_serve_pruning(agent);
+    storage_serve_keys(agent);
 }

@@ -1,7 +1,7 @@
 /* /nodes/{node}/storage/{storage}/prunebackups: the preview, and the task that prunes. */
 #include "atoll/storage/v1/job.msg.h"
 #include "atoll/storage/v1/prune.msg.h"
-#include "backup/backup.h"
+#include "backup/listing.h"
 #include "pure/codec.h"
 
 static const char *retention_of(struct storage_job *job)

@@ -10,7 +10,7 @@
 
 #include "atoll/backup/v1/place.pb-c.h"
 #include "atoll/task/v1/common.msg.h"
-#include "backup/backup.h"
+#include "backup/listing.h"
 #include "core/types.h"
 #include "drivers/dir.h"
 
@@ -23,7 +23,8 @@ static enum atl_code fail_at(const char *path, struct atl_error *err)
 }
 
 /* Checks the real path of an open folder, followed by `rest`. */
-static enum atl_code check_place(int folder, const char *rest, struct atl_error *err)
+static enum atl_code check_place(const struct storage_store_rules *rules, int folder, const char *rest,
+                                 struct atl_error *err)
 {
     char real[STORAGE_PATH_MAX];
     ATL_FREE_AT_EXIT char *link = atl_format("/proc/self/fd/%d", folder);
@@ -31,16 +32,17 @@ static enum atl_code check_place(int folder, const char *rest, struct atl_error 
     if (length <= 0 || (size_t)length == sizeof real)
         return atl_fail(err, ATL_E_INVALID, "path", "the path is too long");
     ATL_FREE_AT_EXIT char *path = atl_format("%.*s/%s", length == 1 ? 0 : (int)length, real, rest);
-    return storage_check_store_folder(path, err);
+    return storage_check_store_folder(rules, path, err);
 }
 
 /* Opens the folder, and creates it and its parents as needed. */
-static enum atl_code open_folder(const char *path, int *ret_fd, struct atl_error *err)
+static enum atl_code open_folder(const struct storage_store_rules *rules, const char *path, int *ret_fd,
+                                 struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int at = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (const char *rest = path + 1; *rest != '\0'; rest += *rest == '/') {
         ATL_FREE_AT_EXIT char *part = atl_format("%.*s", (int)strcspn(rest, "/"), rest);
-        enum atl_code code = check_place(at, rest, err);
+        enum atl_code code = check_place(rules, at, rest, err);
         if (code != ATL_OK)
             return code;
         if (faccessat(at, part, F_OK, AT_EACCESS) != 0 && mkdirat(at, part, 0755) != 0 && errno != EEXIST)
@@ -53,7 +55,7 @@ static enum atl_code open_folder(const char *path, int *ret_fd, struct atl_error
         rest += strlen(part);
     }
     *ret_fd = ATL_STEAL_FD(at);
-    return check_place(*ret_fd, "", err);
+    return check_place(rules, *ret_fd, "", err);
 }
 
 static bool is_content(const char *name)
@@ -95,7 +97,8 @@ static bool give_tree(int folder, const struct passwd *user, int depth)
     return good && fchown(folder, user->pw_uid, user->pw_gid) == 0;
 }
 
-static enum atl_code give_folder(const char *path, struct atl_error *err)
+static enum atl_code give_folder(const struct storage_store_rules *rules, const char *path,
+                                 struct atl_error *err)
 {
     struct passwd user;
     struct passwd *found = NULL;
@@ -106,7 +109,7 @@ static enum atl_code give_folder(const char *path, struct atl_error *err)
         return atl_fail(err, ATL_E_INVALID, "path", "give an absolute path without spaces, '.' or '..'");
     if (getpwnam_r(STORE_USER, &user, texts, sizeof texts, &found) != 0 || found == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the user " STORE_USER " does not exist");
-    enum atl_code code = open_folder(path, &folder, err);
+    enum atl_code code = open_folder(rules, path, &folder, err);
     if (code != ATL_OK)
         return code;
     bool is_store = fstatat(folder, ".chunks", &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
@@ -120,7 +123,9 @@ static enum atl_code give_folder(const char *path, struct atl_error *err)
 static void act_give(struct storage_job *job)
 {
     const Atoll__Backup__V1__GiveFolderRequest *give = (const void *)job->input;
-    job->code = give_folder(storage_path_plain(give->path, &job->arena), &job->err);
+    const struct storage_store_rules rules = {.config = &job->config,
+                                              .state_dir = job->agent->program->state_dir};
+    job->code = give_folder(&rules, storage_path_plain(give->path, &job->arena), &job->err);
     job->output = &pb_task_nothing_new(&job->arena)->base;
 }
 

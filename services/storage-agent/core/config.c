@@ -175,7 +175,7 @@ const Atoll__Storage__V1__Config *storage_settings(const struct storage_definiti
 enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
                                   struct storage_config *ret_config, struct atl_error *err)
 {
-    struct storage_config config = {0};
+    struct storage_config config = {.keyring = atl_arena_new(arena, struct storage_keyring)};
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     enum atl_code code = ATL_OK;
     if (length > 0)
@@ -189,6 +189,7 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
         const Atoll__Storage__V1__Entry *entry = (const void *)config.sections[i].message;
         struct storage_definition *storage = &config.storages[i];
         storage->entry = entry;
+        storage->secrets.keyring = config.keyring;
         storage->id = entry->storage != NULL ? entry->storage : "";
         storage->type_name = entry->type != NULL ? entry->type : "";
         storage->type = storage_type_find(storage->type_name);

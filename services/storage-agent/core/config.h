@@ -40,13 +40,24 @@ struct storage_type {
 /* NULL: no such type. */
 const struct storage_type *storage_type_find(const char *name);
 
-/* The files of a storage in priv/storage/. Each text may be NULL. */
+struct storage_key {
+    const char *text; /* of the key file */
+    bool is_retired;  /* no storage uses it for new backups */
+};
+
+/* All encryption keys of the cluster. */
+struct storage_keyring {
+    struct storage_key *keys;
+    size_t count;
+    size_t capacity;
+};
+
+/* Each text may be NULL. */
 struct storage_secrets {
     const char *password;
     const char *key;           /* the key file for new backups */
     const char *master_pubkey; /* PEM */
-    const char **old_keys;     /* key files that were replaced or removed */
-    size_t old_key_count;
+    const struct storage_keyring *keyring;
 };
 
 /* One storage with defaults filled in. */
@@ -74,6 +85,7 @@ struct storage_config {
     struct atl_section *sections;        /* message: Entry */
     struct storage_definition *storages; /* same order and count */
     size_t count;
+    struct storage_keyring *keyring;
     char *text; /* the file as UTF-8 */
     char digest[ATL_DIGEST_SIZE];
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.msg.h"
+#include "backup/format/snapshot.h"
 #include "core/prune.h"
 #include "pure/lines.h"
 #include "pure/utf8.h"
@@ -37,6 +38,13 @@ static const char *const dir_keys[] = {
 };
 static const char *const dir_fixed[] = {"path", NULL};
 
+static const char *const pbs_keys[] = {
+    "server",   "port",        "datastore",      "namespace",     "username",
+    "password", "fingerprint", "encryption-key", "master-pubkey", "nodes",
+    "shared",   "disable",     "content",        "prune-backups", "max-protected-backups",
+    "bwlimit",  NULL};
+static const char *const pbs_fixed[] = {"datastore", NULL};
+
 static const struct storage_type types[] = {
     {"dir", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW, false, dir_keys,
      dir_fixed},
@@ -53,8 +61,8 @@ static const struct storage_type types[] = {
     {"iscsi", BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_IMAGES), 0, STORAGE_RAW, true, NULL,
      NULL},
     {"iscsidirect", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), 0, STORAGE_RAW, true, NULL, NULL},
-    {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, true, NULL,
-     NULL},
+    {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, true,
+     pbs_keys, pbs_fixed},
     {"esxi", BIT(STORAGE_IMPORT), BIT(STORAGE_IMPORT), 0, STORAGE_RAW, true, NULL, NULL},
 };
 
@@ -133,6 +141,12 @@ static void check_values(const struct storage_type *type, const Atoll__Storage__
         (!storage_format_from_text(config->format, &format) || (type->formats & BIT(format)) == 0))
         atl_errors_add(errors, "format", "storage type '%s' cannot create volumes of format '%s'", type->name,
                        config->format);
+    if (config->namespace_ != NULL && strcmp(config->namespace_, "/") != 0 &&
+        !atl_pbs_namespace_valid(config->namespace_))
+        atl_errors_add(errors, "namespace",
+                       "give up to seven names of letters, digits and _.-, separated by slashes");
+    if (config->datastore != NULL && !atl_pbs_name_valid(config->datastore))
+        atl_errors_add(errors, "datastore", "a name has only letters, digits and _.-");
     struct atl_retention retention;
     struct atl_error error = {0};
     if (atl_retention_parse(storage_retention_text(config->prune_backups, arena), &retention, &error) !=

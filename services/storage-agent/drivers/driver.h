@@ -2,7 +2,7 @@
  * The driver interface for storage types. A new type needs a file with its table, and a line each in
  * drivers.c and core/types.c.
  *
- * All functions block and keep no state. They run in pool threads, concurrently even for one storage.
+ * All functions block. They run in pool threads, concurrently even for one storage.
  * `storage` is borrowed and has passed storage_check_usable().
  */
 #ifndef STORAGE_DRIVERS_DRIVER_H

@@ -5,7 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct storage_driver *const drivers[] = {&storage_driver_dir};
+#include "drivers/pbs.h"
+
+static const struct storage_driver *const drivers[] = {&storage_driver_dir, &storage_driver_pbs};
 static char node_name[STORAGE_ID_MAX] = "node";
 
 const struct storage_driver *storage_driver_find(const char *type)

@@ -14,7 +14,7 @@ import { waitForTask } from './tasks';
 
 const CALLS_AT_ONCE = 4;
 
-/** The action under way, by the id of the guest. Only the server changes a guest's state. */
+/** The running action, by the id of the guest. Only the server changes a guest's state. */
 export const busyGuests = signal<ReadonlyMap<string, string>>(new Map());
 
 function markBusy(guests: Guest[], label?: string): void {

@@ -46,6 +46,8 @@ export interface SectionProps {
     params?: Record<string, string | number>;
     /** Replaces the GET of the collection. */
     read?: () => Promise<Row[]>;
+    /** The order of the rows; by default that of their ids. */
+    order?: (a: Row, b: Row) => number;
     /** Names of fields, or columns of your own. The first opens the entry. */
     columns: (string | Column<Row>)[];
     /** The inputs to show first. */
@@ -215,7 +217,7 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
     const order = new Intl.Collator('en', { numeric: true });
     const found = rows
         .filter((row) => Object.values(row).some((value) => toText(value).toLowerCase().includes(filter)))
-        .sort((a, b) => order.compare(idOf(section, a), idOf(section, b)));
+        .sort(section.order ?? ((a, b) => order.compare(idOf(section, a), idOf(section, b))));
     const shown = found.slice(0, limit);
     if (rows.length === 0) return <Empty title={t('noEntries')} text={section.empty} />;
     return (

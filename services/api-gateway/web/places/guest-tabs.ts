@@ -2,6 +2,7 @@
 import type { ComponentType } from 'preact';
 import type { Guest } from '../core/resource';
 import { lazy } from '../ui/lazy';
+import { t as backups } from '../words/backups';
 import { t as common } from '../words/common';
 import { t } from '../words/guest';
 import { t as snapshots } from '../words/snapshots';
@@ -35,6 +36,7 @@ export const guestTabs: GuestTab[] = [
     { name: 'cloudinit', title: () => t('cloudInit'), view: lazy(() => import('./guest-cloud-init')), applies: isVm },
     // Snapshots
     { name: 'snapshots', title: () => snapshots('snapshots'), view: lazy(() => import('./guest-snapshots')), applies: (guest) => !guest.template },
+    { name: 'backups', title: () => backups('backups'), view: lazy(() => import('./guest-backups')), needs: 'VM.Backup' },
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },

@@ -48,7 +48,7 @@ export function StorageContent(target: UploadTarget) {
     const removal = (row: Row) => ({
         title: forms('deleteQuestion', { name: nameOf(row) }),
         lost: [`${toText(row.volid)}, ${formatValue('size', row.size)}`],
-        text: row.vmid && content !== 'backup' ? t('ownedVolume', { vmid: toText(row.vmid) }) : undefined,
+        text: row.vmid ? t('ownedVolume', { vmid: toText(row.vmid) }) : undefined,
     });
     return (
         <Section
@@ -64,11 +64,10 @@ export function StorageContent(target: UploadTarget) {
                 'format',
                 ...(uploads ? [] : [owner]),
                 'ctime',
-                ...(content === 'backup' ? ['protected', 'notes'] : []),
             ]}
             empty={uploads ? t('noUploads') : undefined}
             add={content === 'images' && { first: ['vmid', 'filename', 'size', 'format'] }}
-            edit={() => content === 'backup' && {}}
+            edit={() => false}
             remove={removal}
             panel={uploads && <Transfer target={target} />}
         >

@@ -15,6 +15,7 @@ import { formatBytes } from '../words/format';
 import { t as forms } from '../words/forms';
 import { t } from '../words/sections';
 import { Permissions } from './access-permissions';
+import { StorageBackups } from './backup-list';
 import type { PlaceProps } from './places';
 import { StorageContent } from './storage-content';
 
@@ -105,6 +106,8 @@ export default function StoragePlace({ params: { storage: name, tab = 'summary' 
             <Tabs label={name} tabs={tabs} />
             {tab === 'permissions' ? (
                 <Permissions path={`/storage/${name}`} />
+            ) : tab === 'backup' && contents.includes(tab) ? (
+                <StorageBackups key={storage.id} node={storage.node} storage={name} />
             ) : contents.includes(tab) ? (
                 <StorageContent key={storage.id + tab} node={storage.node} storage={name} content={tab} />
             ) : (

@@ -1,6 +1,6 @@
 /* Backups on the storages of this node. All functions that take a driver or fill a job block. */
-#ifndef STORAGE_BACKUP_BACKUP_H
-#define STORAGE_BACKUP_BACKUP_H
+#ifndef STORAGE_BACKUP_LISTING_H
+#define STORAGE_BACKUP_LISTING_H
 
 #include "core/prune.h"
 #include "storage.h"

@@ -1,0 +1,84 @@
+/* Reads the secrets of storages from the tree, and shows the encryption keys to an administrator. */
+#include "core/secrets.h"
+
+#include <string.h>
+
+#include "atoll/storage/v1/key.msg.h"
+#include "backup/server.h"
+
+struct reading {
+    struct storage_config *config;
+    struct atl_arena *arena;
+};
+
+static void add_file(const char *path, const struct atl_file *file, void *user)
+{
+    const struct reading *reading = user;
+    if (file != NULL)
+        storage_secrets_add(reading->config, path, file->bytes, file->size, reading->arena);
+}
+
+void storage_read_secrets(const struct storage_agent *agent, struct storage_config *config,
+                          struct atl_arena *arena)
+{
+    struct reading reading = {.config = config, .arena = arena};
+    atl_tree_cache_each(agent->tree_cache, STORAGE_SECRETS, add_file, &reading);
+}
+
+enum atl_code storage_fetch_password(struct atl_task *task, struct storage_config *config, const char *id,
+                                     struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_bus *bus = NULL;
+    struct atl_file file = {0};
+    const char *path = atl_arena_format(arena, STORAGE_SECRETS "%s.pw", id);
+    enum atl_code code = atl_task_bus(task, &bus, err);
+    if (code == ATL_OK)
+        code = atl_store_get_wait(bus, path, arena, &file, err);
+    if (code == ATL_OK)
+        storage_secrets_add(config, path, file.bytes, file.size, arena);
+    return code == ATL_E_ABSENT ? ATL_OK : code;
+}
+
+static void add_key(Atoll__Storage__V1__ListKeysReply *reply, const char *key, bool is_current,
+                    struct atl_arena *arena)
+{
+    char fingerprint[ATL_PBS_FINGERPRINT_TEXT_SIZE];
+    if (key == NULL || storage_key_fingerprint(key, fingerprint, NULL) != ATL_OK)
+        return;
+    for (size_t i = 0; i < reply->n_entry; i++)
+        if (strcmp(reply->entry[i]->fingerprint, fingerprint) == 0)
+            return;
+    Atoll__Storage__V1__KeyRow *row = pb_storage_key_row_new(arena);
+    row->key = atl_arena_strdup(arena, key);
+    for (char *end = strpbrk(row->key, "\r\n"); end != NULL; end = strpbrk(end, "\r\n"))
+        *end = ' '; /* the command line prints one key per line */
+    row->fingerprint = atl_arena_strdup(arena, fingerprint);
+    pb_storage_key_row_set_current(row, is_current);
+    reply->entry[reply->n_entry++] = row;
+}
+
+static void handle_list_keys(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    const struct storage_keyring *keyring = job->config.keyring;
+    Atoll__Storage__V1__ListKeysReply *reply = pb_storage_list_keys_reply_new(&job->arena);
+    reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__KeyRow *, keyring->count + 1);
+    job->output = &reply->base;
+    job->code =
+        storage_config_require(&job->config, ((const Atoll__Storage__V1__ListKeysRequest *)input)->storage,
+                               &job->storage, &job->err);
+    if (job->code == ATL_OK)
+        add_key(reply, job->storage->secrets.key, true, &job->arena);
+    for (size_t i = 0; i < keyring->count; i++)
+        if (keyring->keys[i].is_retired)
+            add_key(reply, keyring->keys[i].text, false, &job->arena);
+    storage_job_end(job);
+}
+
+void storage_serve_keys(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"ListKeys", handle_list_keys}};
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_StorageKeys, handlers, ATL_COUNT(handlers), agent);
+}

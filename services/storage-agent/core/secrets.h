@@ -1,0 +1,38 @@
+/*
+ * The secrets of storages. They are files in the tree:
+ *     priv/storage/ID.pw            the password
+ *     priv/storage/ID.enc           the key file for new backups
+ *     priv/storage/ID.master.pem    the public master key
+ *     priv/storage/keys/HEX.enc     a key that a storage had earlier; Atoll never deletes a key
+ */
+#ifndef STORAGE_CORE_SECRETS_H
+#define STORAGE_CORE_SECRETS_H
+
+#include "backup/format/key.h"
+#include "core/config.h"
+
+#define STORAGE_SECRETS "priv/storage/"
+
+/* Gives a copy of one file below STORAGE_SECRETS to the storage that it belongs to. Ignores other files. */
+void storage_secrets_add(struct storage_config *config, const char *path, const void *bytes, size_t size,
+                         struct atl_arena *arena);
+
+/* Errors: ATL_E_INVALID, for the parameter encryption-key. */
+ATL_MUST_CHECK enum atl_code storage_key_fingerprint(const char *key,
+                                                     char ret_text[ATL_PBS_FINGERPRINT_TEXT_SIZE],
+                                                     struct atl_error *err);
+
+/* Returns the key with this fingerprint, or NULL. A fingerprint may be shortened to its first eight bytes. */
+const char *storage_key_find(const struct storage_keyring *keyring, const char *fingerprint);
+
+/*
+ * Returns the key for new backups; NULL if they are not encrypted.
+ * Errors: ATL_E_STATE storage.cfg asks for encryption, but the key file is missing or damaged.
+ */
+ATL_MUST_CHECK enum atl_code storage_key_for_backups(const struct storage_definition *storage,
+                                                     const char **ret_key, struct atl_error *err);
+
+/* Returns the namespace for a cluster's name. */
+const char *storage_namespace_of(const char *corosync_conf, const char *node, struct atl_arena *arena);
+
+#endif
