@@ -204,7 +204,7 @@ class Testbed:
             rest = self.rest(i)
             if guests.STORAGE not in [s["storage"] for s in rest.get("/storage")]:
                 rest.post("/storage", storage=guests.STORAGE, type="dir", path="/srv/local",
-                          content="images,rootdir,iso,vztmpl,import,snippets")
+                          content="images,rootdir,iso,vztmpl,import,backup,snippets")
             for content, image in images or [("vztmpl", guests.TEMPLATE)]:
                 rest.wait(rest.upload(f"n{i}", guests.STORAGE, content, image, lambda *_: None))
 
