@@ -6,3 +6,4 @@ target_include_directories(backup_jobs_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/.
 target_sources(atoll-backup-agent PRIVATE jobs.c rpc_jobs.c rpc_reports.c rpc_vzdump.c run.c scheduler.c task_restore_test.c
   task_vzdump.c)
 target_link_libraries(atoll-backup-agent PRIVATE backup_jobs_core)
+add_subdirectory(tests)

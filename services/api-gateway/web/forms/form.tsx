@@ -154,6 +154,7 @@ export function Form({ onClose, children, ...spec }: FormProps) {
             <div class="form-inputs">
                 <Inputs form={form} names={main} />
             </div>
+            {spec.preview?.(form.values)}
             <OtherInputs form={form} names={others} />
             <Buttons form={form} onCancel={onClose} />
             <div aria-live="polite">{form.answer && spec.result?.(form.answer.data)}</div>

@@ -52,6 +52,8 @@ export interface FormSpec {
     send?: (params: Values) => Promise<unknown>;
     /** Keeps the form open until the task ends, and shows the task's error in it. */
     wait?: boolean;
+    /** Shows below the first inputs what their values would do. */
+    preview?: (values: Values) => ComponentChildren;
     /** Shows the answer in the form, which then stays open. */
     result?: (answer: unknown) => ComponentChildren;
     /** Reports the node that the form has chosen, so that its owner can load the choices for it. */

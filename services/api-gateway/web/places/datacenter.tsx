@@ -47,9 +47,10 @@ function Finding({ address, text }: { address: string; text: string }) {
     );
 }
 
-function Findings({ resources, general }: { resources: Resource[]; general: string[] }) {
+function Findings(props: { resources: Resource[]; general: string[]; jobs?: string[] }) {
+    const { resources, general, jobs = [] } = props;
     const findings = findTrouble(resources);
-    if (!findings.length && !general.length) {
+    if (!findings.length && !general.length && !jobs.length) {
         return (
             <p class="name">
                 <Icon name="check" tone="ok" />
@@ -61,6 +62,9 @@ function Findings({ resources, general }: { resources: Resource[]; general: stri
         <div class="stack">
             {general.map((text) => (
                 <Finding address="/nodes" text={text} />
+            ))}
+            {jobs.map((text) => (
+                <Finding address="/backup-jobs/runs" text={text} />
             ))}
             {findings.slice(0, SHOWN_ROWS).map(({ resource, trouble }) => (
                 <Finding
@@ -75,11 +79,15 @@ function Findings({ resources, general }: { resources: Resource[]; general: stri
     );
 }
 
-/** Adds the quorum and the store's alarm, which only auditors may read. */
+/** Adds the quorum, the store's alarm and the backup jobs, which only auditors may read. */
 function ClusterFindings({ resources }: { resources: Resource[] }) {
-    const cluster = useCall('GET /cluster/status', {}, 10_000).data?.find((row) => row.type === 'cluster');
+    const rows = useCall('GET /cluster/status', {}, 10_000).data ?? [];
+    const cluster = rows.find((row) => row.type === 'cluster');
+    const jobs = rows.flatMap(({ name = '', backup }) =>
+        backup ? [t('backupTrouble', { node: name, jobs: backup })] : [],
+    );
     const general = [cluster?.quorate === 0 && t('noQuorum'), cluster?.alarm].filter(Boolean) as string[];
-    return <Findings resources={resources} general={general} />;
+    return <Findings resources={resources} general={general} jobs={jobs} />;
 }
 
 export default function Datacenter() {

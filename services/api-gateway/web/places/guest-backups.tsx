@@ -1,7 +1,11 @@
 // The backups of a guest, from all storages of its node.
 import { useState } from 'preact/hooks';
 import { call, describeError } from '../app/api';
+import { lacks } from '../app/rights';
 import { storageNames } from '../forms/choices';
+import { openPanel } from '../forms/panel';
+import { Button } from '../ui/button';
+import { t as jobs } from '../words/backup-jobs';
 import { t } from '../words/backups';
 import { BackupList, CONTENT } from './backup-list';
 import type { GuestProps } from './guest-tabs';
@@ -23,6 +27,13 @@ export default function GuestBackups({ guest }: GuestProps) {
     return (
         <BackupList {...{ node, vmid, read }}>
             {problems.length > 0 && <span class="warn">{problems.join(' ')}</span>}
+            <Button
+                kind="main"
+                refusal={lacks(`/vms/${vmid}`, 'VM.Backup')}
+                onClick={() => openPanel({ action: 'backup' })}
+            >
+                {jobs('backUpNow')}
+            </Button>
         </BackupList>
     );
 }

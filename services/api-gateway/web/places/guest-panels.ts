@@ -5,6 +5,7 @@ import type { GuestProps } from './guest-tabs';
 
 // prettier-ignore
 export const guestPanels = new Map<string, ComponentType<GuestProps>>([
+    ['backup', lazy(() => import('./guest-backup-now'))],
     ['clone', lazy(() => import('./guest-clone'))],
     ['migrate', lazy(() => import('./guest-migrate'))],
     ['remote', lazy(() => import('./guest-remote'))],

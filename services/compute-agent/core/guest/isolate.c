@@ -1,0 +1,71 @@
+/* Cuts the copy of a guest off from the network and the host; see isolate.h. */
+#include "core/guest/isolate.h"
+
+#include <string.h>
+
+/* A name also stands for its numbered options. */
+static bool is_among(const char *option, const char *const *names, size_t count)
+{
+    size_t length = strcspn(option, "0123456789");
+    for (size_t i = 0; i < count; i++)
+        if (strlen(names[i]) == length && strncmp(option, names[i], length) == 0)
+            return true;
+    return false;
+}
+
+static bool owns_volume(const char *value, uint32_t vmid, struct atl_arena *arena)
+{
+    const char *volume = atl_arena_strndup(arena, value, strcspn(value, ","));
+    const char *name = strchr(volume, ':');
+    return volume[0] != '/' && name != NULL &&
+           (strstr(name, atl_arena_format(arena, ":%" PRIu32 "/", vmid)) == name ||
+            strstr(name, atl_arena_format(arena, "-%" PRIu32 "-", vmid)) != NULL);
+}
+
+static bool must_go(const struct atl_param *option, uint32_t vmid, struct atl_arena *arena)
+{
+    static const char *const unsafe[] = {"net",      "ipconfig",   "hostpci",   "usb",     "parallel", "virtiofs",
+                                         "ivshmem",  "dev",        "args",      "startup", "onboot",   "hookscript",
+                                         "affinity", "protection", "hugepages", "snapshot-schedule"};
+    static const char *const volumes[] = {"ide", "sata", "scsi", "virtio", "efidisk", "tpmstate", "mp", "unused"};
+    if (strncmp(option->name, "serial", 6) == 0)
+        return strcmp(option->value, "socket") != 0;
+    if (is_among(option->name, volumes, ATL_COUNT(volumes)))
+        return !owns_volume(option->value, vmid, arena);
+    return is_among(option->name, unsafe, ATL_COUNT(unsafe));
+}
+
+static void set_boot_order(const struct atl_message *table, ProtobufCMessage *settings, const char *order,
+                           struct atl_arena *arena)
+{
+    struct atl_param boot = {"boot", ""};
+    ProtobufCMessage *change = NULL;
+    for (const char *at = order; *at != '\0' && *at != ','; at += *at == ';') {
+        const char *device = atl_arena_strndup(arena, at, strcspn(at, ";,"));
+        at += strlen(device);
+        if (atl_message_given(table, settings, device))
+            boot.value = atl_arena_format(arena, "%s%s%s", boot.value, boot.value[0] != '\0' ? ";" : "order=", device);
+    }
+    (void)atl_message_clear(table, settings, "boot");
+    if (boot.value[0] != '\0' && atl_params_decode(table, &boot, 1, arena, &change, NULL) == ATL_OK)
+        atl_message_merge(table, settings, change, arena);
+}
+
+void compute_guest_isolate(const struct atl_message *table, struct atl_section *section, uint32_t vmid,
+                           struct atl_arena *arena)
+{
+    struct atl_param *options = NULL;
+    size_t count = 0;
+    const char *order = NULL;
+    atl_params_encode(table, section->message, arena, &options, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (must_go(&options[i], vmid, arena))
+            (void)atl_message_clear(table, section->message, options[i].name);
+        if (strcmp(options[i].name, "boot") == 0)
+            order = strstr(options[i].value, "order=");
+    }
+    if (order != NULL)
+        set_boot_order(table, section->message, order + strlen("order="), arena);
+    section->unknown_count = 0;
+    section->commented_count = 0;
+}
