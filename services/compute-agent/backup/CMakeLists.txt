@@ -1,6 +1,6 @@
 # Backups and restores of guests.
 target_sources(atoll-compute-agent PRIVATE rpc.c hook.c place.c)
-target_sources(atoll-compute-agent PRIVATE assist.c)
+target_sources(atoll-compute-agent PRIVATE assist.c restore_test.c)
 
 target_sources(atoll-compute-agent PRIVATE vm_backup.c)
 

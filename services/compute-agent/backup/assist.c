@@ -7,15 +7,21 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/assist.msg.h"
+#include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
+#include "backup/restore_test.h"
 #include "io/fs.h"
+#include "io/log.h"
 #include "io/process.h"
+#include "io/random.h"
 #include "pure/archive_name.h"
 #include "pure/codec.h"
 #include "pure/retention.h"
 
 enum { LINES_MAX = 1000, OUTPUT_MAX = 64 << 10 };
-#define MAIL_TIMEOUT (2 * ATL_MINUTE)
+#define MAIL_TIMEOUT   (2 * ATL_MINUTE)
+#define CLEANUP_DELAY  (3 * ATL_SECOND)
+#define CLEANUP_PERIOD (5 * ATL_MINUTE)
 
 static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backup__V1__FollowRequest *follow,
                                struct atl_arena *arena, Atoll__Backup__V1__FollowReply *reply,
@@ -195,11 +201,42 @@ static void handle_finish_folder(struct atl_request *request, const ProtobufCMes
 
 static void handle_test_restore(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    (void)input;
-    (void)user;
+    compute_backup_task_reply(user, request, "backuptest", 0, "root@pam", input);
+}
+
+struct assist {
+    struct compute_agent *compute;
+    struct atl_timer *timer;
+    char cleanup[ATL_UPID_MAX];
+};
+
+static void remove_leftovers(void *user)
+{
+    struct assist *assist = user;
+    struct compute_agent *compute = assist->compute;
+    Atoll__Task__V1__Nothing spec = pb_task_nothing();
+    uint8_t request_id[ATL_REQUEST_ID_SIZE];
     struct atl_error error = {0};
-    (void)atl_fail(&error, ATL_E_UNIMPLEMENTED, NULL, "test restores are not implemented");
-    atl_request_fail(request, &error, NULL);
+    const struct atl_task_start start = {
+        .type = "backuptestend", .id = "", .user = "root@pam", .spec = &spec.base, .request_id = request_id};
+    if (!atl_task_alive(compute->tasks, assist->cleanup) &&
+        compute_restore_test_has_leftovers(compute->reader, compute->program->state_dir) &&
+        atl_random_bytes(request_id, sizeof request_id) &&
+        atl_task_start(compute->tasks, &start, assist->cleanup, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "task-failed", "cannot clean up after a test restore: %s", error.text);
+}
+
+static void plan_cleanup(struct assist *assist)
+{
+    atl_timer_free(assist->timer);
+    assist->timer =
+        atl_loop_timer(assist->compute->loop, CLEANUP_DELAY, CLEANUP_PERIOD, remove_leftovers, assist);
+}
+
+static void on_task_changed(void *self, const struct atl_task_info *info)
+{
+    if (info->state == ATL_TASK_STOPPED && strcmp(info->parts.type, "backuptest") == 0)
+        plan_cleanup(self);
 }
 
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
@@ -209,12 +246,30 @@ static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
                                                   {"FinishFolder", handle_finish_folder},
                                                   {"TestRestore", handle_test_restore}};
     (void)err;
-    *ret_self = compute;
+    struct assist *assist = atl_new0(struct assist);
+    assist->compute = compute;
+    plan_cleanup(assist);
+    *ret_self = assist;
     atl_bus_serve(compute->bus, &atl_svc_backup_v1_JobAssist, handlers, ATL_COUNT(handlers), compute);
     return ATL_OK;
 }
 
-static const struct atl_task_type tasks[] = {{"backupmail", send_mail}, {"backupfolder", finish_folder}};
+static void close_module(void *self)
+{
+    struct assist *assist = self;
+    if (assist != NULL)
+        atl_timer_free(assist->timer);
+    free(assist);
+}
 
-const struct compute_module compute_job_assist_module = {
-    .name = "job-assist", .open = open_module, .tasks = tasks, .task_count = ATL_COUNT(tasks)};
+static const struct atl_task_type tasks[] = {{"backupmail", send_mail},
+                                             {"backupfolder", finish_folder},
+                                             {"backuptest", compute_restore_test_task},
+                                             {"backuptestend", compute_restore_test_cleanup}};
+
+const struct compute_module compute_job_assist_module = {.name = "job-assist",
+                                                         .open = open_module,
+                                                         .close = close_module,
+                                                         .tasks = tasks,
+                                                         .task_count = ATL_COUNT(tasks),
+                                                         .task_changed = on_task_changed};

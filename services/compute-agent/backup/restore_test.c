@@ -18,39 +18,56 @@
 #include "pure/restore_test.h"
 #include "tree/txn.h"
 
-#define RECORDS "%s/compute-agent/restore-tests"
+#define RECORDS     "%s/compute-agent/restore-tests"
 #define POLL_PERIOD (100 * ATL_MS)
 
 /* High ids have no permissions, pools or jobs that were prepared for another guest. */
-enum { VMID_FIRST = 999000000, VMID_COUNT = 900000, ATTEMPTS_MAX = 8, STAY_UP_SECONDS = 10, PARAMS_MAX = 12 };
+enum {
+    VMID_FIRST = 999000000,
+    VMID_COUNT = 900000,
+    ATTEMPTS_MAX = 8,
+    STAY_UP_SECONDS = 10,
+    PARAMS_MAX = 12,
+    REQUEST_SECONDS_MAX = 240
+};
 
-static const struct methods {
+struct methods {
+    bool is_vm;
     const struct compute_guest_kind *kind;
     const struct atl_message *file;
     const struct atl_rpc *create, *start, *status, *stop, *remove;
-} vm_methods = {&compute_vm_kind,
-                &atl_msg_qemu_v1_File,
-                &atl_rpc_qemu_v1_Qemu_Create,
-                &atl_rpc_qemu_v1_Qemu_Start,
-                &atl_rpc_qemu_v1_Qemu_GetStatus,
-                &atl_rpc_qemu_v1_Qemu_Stop,
-                &atl_rpc_qemu_v1_Qemu_Delete},
-  ct_methods = {&compute_ct_kind,
-                &atl_msg_lxc_v1_File,
-                &atl_rpc_lxc_v1_Lxc_Create,
-                &atl_rpc_lxc_v1_Lxc_Start,
-                &atl_rpc_lxc_v1_Lxc_GetStatus,
-                &atl_rpc_lxc_v1_Lxc_Stop,
-                &atl_rpc_lxc_v1_Lxc_Delete};
+};
+
+/* letter: 'q' for qemu, 'l' for lxc. */
+static struct methods methods_of(char letter)
+{
+    if (letter == 'l')
+        return (struct methods){.kind = &compute_ct_kind,
+                                .file = &atl_msg_lxc_v1_File,
+                                .create = &atl_rpc_lxc_v1_Lxc_Create,
+                                .start = &atl_rpc_lxc_v1_Lxc_Start,
+                                .status = &atl_rpc_lxc_v1_Lxc_GetStatus,
+                                .stop = &atl_rpc_lxc_v1_Lxc_Stop,
+                                .remove = &atl_rpc_lxc_v1_Lxc_Delete};
+    return (struct methods){.is_vm = true,
+                            .kind = &compute_vm_kind,
+                            .file = &atl_msg_qemu_v1_File,
+                            .create = &atl_rpc_qemu_v1_Qemu_Create,
+                            .start = &atl_rpc_qemu_v1_Qemu_Start,
+                            .status = &atl_rpc_qemu_v1_Qemu_GetStatus,
+                            .stop = &atl_rpc_qemu_v1_Qemu_Stop,
+                            .remove = &atl_rpc_qemu_v1_Qemu_Delete};
+}
 
 struct test {
     struct atl_task *task;
     struct atl_task_reader *reader;
     struct atl_arena arena;
-    const struct methods *methods;
+    struct methods methods;
     uint32_t vmid;
-    const char *owner; /* the UPID of the task that created the guest */
-    bool is_cleaning;  /* calls go on after the task was stopped */
+    const char *owner;            /* the UPID of the task that created the guest */
+    struct atl_revision revision; /* of the guest's file; the agent must have seen it */
+    bool is_cleaning;             /* tasks go on after this one was stopped */
 };
 
 static void test_done(struct test *test)
@@ -72,8 +89,12 @@ static enum atl_code call_method(struct test *test, const struct atl_rpc *rpc, c
             params[count++] = *more;
     if (atl_params_decode(rpc->input, params, count, &test->arena, &input, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "invalid parameters for %s", rpc->name);
-    const struct atl_task_call call = {.rpc = rpc, .input = input, .to_the_end = true};
-    return atl_task_call_at(test->task, &call, &test->arena, ret_output, err);
+    const struct atl_call_options options = {.min_revision = test->revision,
+                                             .task = atl_task_upid(test->task)};
+    struct atl_bus *bus = NULL;
+    enum atl_code code = atl_task_bus(test->task, &bus, err);
+    return code == ATL_OK ? atl_bus_call_wait(bus, rpc, input, &options, &test->arena, ret_output, err)
+                          : code;
 }
 
 static void pause_test(const struct test *test, atl_ns duration)
@@ -105,9 +126,10 @@ static enum atl_code run_task(struct test *test, const struct atl_rpc *rpc, cons
 static enum atl_code read_running(struct test *test, bool *ret_running, struct atl_error *err)
 {
     const ProtobufCMessage *output = NULL;
-    const struct atl_rpc *rpc = test->methods->status;
+    const struct atl_rpc *rpc = test->methods.status;
     enum atl_code code = call_method(test, rpc, NULL, &output, err);
-    const char *status = code == ATL_OK ? atl_message_text(rpc->output, output, "status", &test->arena) : NULL;
+    const char *status =
+        code == ATL_OK ? atl_message_text(rpc->output, output, "status", &test->arena) : NULL;
     *ret_running = status != NULL && strcmp(status, "stopped") != 0;
     return code;
 }
@@ -126,7 +148,7 @@ static const char *describe_guest(struct test *test)
 
 static const char *setting_of(struct test *test, const struct guest_file *guest, const char *name)
 {
-    const char *value = atl_message_text(test->methods->file, guest->settings->message, name, &test->arena);
+    const char *value = atl_message_text(test->methods.file, guest->settings->message, name, &test->arena);
     return value != NULL ? value : "";
 }
 
@@ -135,7 +157,7 @@ static enum atl_code read_guest(struct test *test, struct guest_file *guest, str
 {
     char folder[COMPUTE_GUEST_PATH_MAX];
     size_t count = 0;
-    compute_guest_folder(test->methods->kind, atl_task_node(test->task), folder);
+    compute_guest_folder(test->methods.kind, atl_task_node(test->task), folder);
     const char *path = atl_arena_format(&test->arena, "%s%" PRIu32 ".conf", folder, test->vmid);
     enum atl_code code = atl_task_bus(test->task, &guest->bus, err);
     if (code == ATL_OK)
@@ -143,8 +165,9 @@ static enum atl_code read_guest(struct test *test, struct guest_file *guest, str
     if (code != ATL_OK)
         return code;
     guest->file.path = path;
-    if (atl_guest_decode(test->methods->file, guest->file.bytes, guest->file.size, &test->arena, &guest->settings,
-                         &count, NULL) == ATL_OK &&
+    test->revision = guest->file.revision;
+    if (atl_guest_decode(test->methods.file, guest->file.bytes, guest->file.size, &test->arena,
+                         &guest->settings, &count, NULL) == ATL_OK &&
         count > 0 && strstr(setting_of(test, guest, "description"), describe_guest(test)) != NULL)
         return ATL_OK;
     (void)atl_fail(err, ATL_E_ABSENT, NULL, "guest %" PRIu32 " does not belong to this test", test->vmid);
@@ -180,6 +203,14 @@ static enum atl_code wait_for_tasks(struct test *test, struct atl_error *err)
     }
 }
 
+/* The request of a killed worker may not have created its guest yet. */
+static bool may_still_appear(struct test *test)
+{
+    struct stat st;
+    return strcmp(test->owner, atl_task_upid(test->task)) != 0 && stat(record_path(test), &st) == 0 &&
+           atl_clock_wall_seconds() - st.st_mtime < REQUEST_SECONDS_MAX;
+}
+
 static enum atl_code remove_guest(struct test *test, struct atl_error *err)
 {
     struct guest_file guest = {0};
@@ -192,14 +223,15 @@ static enum atl_code remove_guest(struct test *test, struct atl_error *err)
     if (code == ATL_OK)
         code = read_running(test, &running, err);
     if (code == ATL_OK && running)
-        code = run_task(test, test->methods->stop, NULL, err);
+        code = run_task(test, test->methods.stop, NULL, err);
     if (code == ATL_OK)
-        code = run_task(test, test->methods->remove, NULL, err);
+        code = run_task(test, test->methods.remove, NULL, err);
     if (code == ATL_OK)
         atl_task_log(test->task, "removed the temporary guest %" PRIu32, test->vmid);
     if (code != ATL_OK && exists)
         return code;
-    (void)unlink(record_path(test));
+    if (exists || !may_still_appear(test))
+        (void)unlink(record_path(test));
     return ATL_OK;
 }
 
@@ -213,10 +245,11 @@ static bool next_leftover(DIR *folder, struct test *test)
         struct atl_task_info info = {0};
         if (strchr(entry->d_name, '.') != NULL ||
             atl_fs_read_text(entry->d_name, text, sizeof text, &options, NULL) != ATL_OK || text[0] == '\0' ||
-            (atl_task_status(test->reader, text + 1, &info, NULL) == ATL_OK && info.state != ATL_TASK_STOPPED))
+            (atl_task_status(test->reader, text + 1, &info, NULL) == ATL_OK &&
+             info.state != ATL_TASK_STOPPED))
             continue;
         test->vmid = (uint32_t)strtoul(entry->d_name, NULL, 10);
-        test->methods = text[0] == 'l' ? &ct_methods : &vm_methods;
+        test->methods = methods_of(text[0]);
         test->owner = atl_arena_strdup(&test->arena, text + 1);
         return true;
     }
@@ -246,7 +279,8 @@ enum atl_code compute_restore_test_cleanup(struct atl_task *task, const uint8_t 
     while (folder != NULL && next_leftover(folder, &test)) {
         struct atl_error cause = {0};
         if (remove_guest(&test, &cause) != ATL_OK)
-            code = atl_fail(err, cause.code, NULL, "cannot remove guest %" PRIu32 ": %s", test.vmid, cause.text);
+            code =
+                atl_fail(err, cause.code, NULL, "cannot remove guest %" PRIu32 ": %s", test.vmid, cause.text);
     }
     if (folder != NULL)
         (void)closedir(folder);
@@ -258,11 +292,12 @@ enum atl_code compute_restore_test_cleanup(struct atl_task *task, const uint8_t 
 static enum atl_code restore_guest(struct test *test, const Atoll__Backup__V1__TestRestoreRequest *request,
                                    struct atl_error *err)
 {
-    bool is_vm = test->methods == &vm_methods;
+    bool is_vm = test->methods.is_vm;
     const char *record = atl_arena_format(&test->arena, "%c%s", request->kind[0], test->owner);
     const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
     enum atl_code code = ATL_E_EXISTS;
-    (void)mkdir(atl_arena_format(&test->arena, RECORDS, atl_task_state_dir(test->task)), 0700); /* may exist */
+    (void)mkdir(atl_arena_format(&test->arena, RECORDS, atl_task_state_dir(test->task)),
+                0700); /* may exist */
     for (uint32_t i = 0; i < ATTEMPTS_MAX && code == ATL_E_EXISTS; i++) {
         if (i > 0)
             (void)unlink(record_path(test));
@@ -277,7 +312,7 @@ static enum atl_code restore_guest(struct test *test, const Atoll__Backup__V1__T
         atl_task_log(test->task, "restoring to the temporary guest %" PRIu32, test->vmid);
         code = atl_fs_replace(record_path(test), record, strlen(record), &options, err);
         if (code == ATL_OK)
-            code = run_task(test, test->methods->create, params, err);
+            code = run_task(test, test->methods.create, params, err);
     }
     return code;
 }
@@ -286,13 +321,12 @@ static enum atl_code isolate_guest(struct test *test, struct guest_file *guest, 
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TXN_AT_EXIT struct atl_txn txn;
-    struct atl_revision revision;
     atl_txn_init(&txn);
-    compute_guest_isolate(test->methods->file, guest->settings, test->vmid, &test->arena);
-    atl_guest_encode(test->methods->file, guest->settings, 1, &text);
+    compute_guest_isolate(test->methods.file, guest->settings, test->vmid, &test->arena);
+    atl_guest_encode(test->methods.file, guest->settings, 1, &text);
     atl_txn_compare(&txn, guest->file.path, guest->file.revision);
     atl_txn_put(&txn, guest->file.path, text.data, text.length);
-    return atl_txn_send_wait(guest->bus, &txn, 0, &revision, err);
+    return atl_txn_send_wait(guest->bus, &txn, 0, &test->revision, err);
 }
 
 static enum atl_code watch_guest(struct test *test, bool has_agent, uint32_t timeout_seconds,
@@ -318,9 +352,11 @@ static enum atl_code watch_guest(struct test *test, bool has_agent, uint32_t tim
         }
     }
     if (has_agent)
-        return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest agent did not answer within %" PRIu32 " s", seconds);
-    if (test->methods == &vm_methods)
-        atl_task_warn(test->task, "the VM runs, but without a guest agent the test cannot tell whether it booted");
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest agent did not answer within %" PRIu32 " s",
+                        seconds);
+    if (test->methods.is_vm)
+        atl_task_warn(test->task,
+                      "the VM runs, but without a guest agent the test cannot tell whether it booted");
     else
         atl_task_log(test->task, "the guest came up: its init process has run for %" PRIu32 " s", seconds);
     return ATL_OK;
@@ -328,7 +364,7 @@ static enum atl_code watch_guest(struct test *test, bool has_agent, uint32_t tim
 
 static bool has_guest_agent(const struct test *test, const struct guest_file *guest)
 {
-    if (test->methods != &vm_methods)
+    if (!test->methods.is_vm)
         return false;
     const Atoll__Qemu__V1__Config *config = ((const Atoll__Qemu__V1__File *)guest->settings->message)->config;
     return config->agent != NULL && config->agent->enabled;
@@ -346,7 +382,7 @@ static enum atl_code boot_guest(struct test *test, uint32_t timeout_seconds, str
     }
     code = isolate_guest(test, &guest, err);
     if (code == ATL_OK)
-        code = run_task(test, test->methods->start, NULL, err);
+        code = run_task(test, test->methods.start, NULL, err);
     if (code != ATL_OK)
         return code;
     atl_task_log(test->task, "started the guest without a network");
@@ -364,7 +400,7 @@ enum atl_code compute_restore_test_task(struct atl_task *task, const uint8_t *sp
         (const void *)atl_unpack(&atl_msg_backup_v1_TestRestoreRequest, spec, size, &test.arena);
     if (request == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
-    test.methods = strcmp(request->kind, "lxc") == 0 ? &ct_methods : &vm_methods;
+    test.methods = methods_of(request->kind[0]);
     enum atl_code code = restore_guest(&test, request, err);
     /* A request without an answer may still create the guest, so the record stays for the agent. */
     if (code == ATL_E_DEADLINE || code == ATL_E_UNAVAILABLE)

@@ -25,4 +25,5 @@ atl_fuzzer(fuzz_lxc_image fuzz_lxc_image.c LIBS compute_core atl_proto)
 atl_fuzzer(fuzz_lxc_setup fuzz_lxc_setup.c LIBS compute_core atl_proto)
 
 atl_unit_test(test_compute_fake test_fake.c LIBS compute_drivers)
+atl_unit_test(test_compute_isolate test_isolate.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_snapshots test_snapshots.c LIBS compute_core atl_proto)

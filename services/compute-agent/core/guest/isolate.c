@@ -24,10 +24,12 @@ static bool owns_volume(const char *value, uint32_t vmid, struct atl_arena *aren
 
 static bool must_go(const struct atl_param *option, uint32_t vmid, struct atl_arena *arena)
 {
-    static const char *const unsafe[] = {"net",      "ipconfig",   "hostpci",   "usb",     "parallel", "virtiofs",
-                                         "ivshmem",  "dev",        "args",      "startup", "onboot",   "hookscript",
+    static const char *const unsafe[] = {"net",      "ipconfig",   "hostpci",   "usb",
+                                         "parallel", "virtiofs",   "ivshmem",   "dev",
+                                         "args",     "startup",    "onboot",    "hookscript",
                                          "affinity", "protection", "hugepages", "snapshot-schedule"};
-    static const char *const volumes[] = {"ide", "sata", "scsi", "virtio", "efidisk", "tpmstate", "mp", "unused"};
+    static const char *const volumes[] = {"ide",     "sata",     "scsi", "virtio",
+                                          "efidisk", "tpmstate", "mp",   "unused"};
     if (strncmp(option->name, "serial", 6) == 0)
         return strcmp(option->value, "socket") != 0;
     if (is_among(option->name, volumes, ATL_COUNT(volumes)))
@@ -44,7 +46,8 @@ static void set_boot_order(const struct atl_message *table, ProtobufCMessage *se
         const char *device = atl_arena_strndup(arena, at, strcspn(at, ";,"));
         at += strlen(device);
         if (atl_message_given(table, settings, device))
-            boot.value = atl_arena_format(arena, "%s%s%s", boot.value, boot.value[0] != '\0' ? ";" : "order=", device);
+            boot.value =
+                atl_arena_format(arena, "%s%s%s", boot.value, boot.value[0] != '\0' ? ";" : "order=", device);
     }
     (void)atl_message_clear(table, settings, "boot");
     if (boot.value[0] != '\0' && atl_params_decode(table, &boot, 1, arena, &change, NULL) == ATL_OK)
