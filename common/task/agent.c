@@ -16,13 +16,21 @@
 #include "task/spare.h"
 #include "task/spool.h"
 
-enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256 };
+enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8 };
 #define KEPT_FOR      (7 * 24 * 3600) /* seconds */
 #define RECHECK_DELAY (50 * ATL_MS)
+
+struct lane {
+    const char *const *types;
+    unsigned int running_max;
+    unsigned int running;
+    unsigned int queued;
+};
 
 struct task {
     struct task *next; /* oldest first */
     struct atl_tasks *tasks;
+    struct lane *lane;
     struct atl_upid parts;
     char upid[ATL_UPID_MAX];
     uint8_t request_id[ATL_REQUEST_ID_SIZE];
@@ -40,8 +48,9 @@ struct atl_tasks {
     char *node;
     char *run_dir;
     char *state_dir;
-    char *dir; /* STATE/tasks/SERVICE */
-    unsigned int running_max;
+    char *dir;                    /* STATE/tasks/SERVICE */
+    struct lane lanes[LANES_MAX]; /* the first takes the types that no other lane names */
+    size_t lane_count;
     unsigned int queue_max;
     atl_task_change_fn *on_change;
     void *user;
@@ -52,8 +61,6 @@ struct atl_tasks {
     struct task *first;
     struct task *last;
     size_t count;
-    unsigned int running;
-    unsigned int queued;
     bool closing;
 };
 
@@ -62,6 +69,22 @@ static void start_queued(struct atl_tasks *tasks);
 static bool is_session(const struct atl_tasks *tasks, const char *type)
 {
     return tasks->is_session != NULL && tasks->is_session(type);
+}
+
+static bool has_type(const char *const *types, const char *type)
+{
+    for (const char *const *at = types; at != NULL && *at != NULL; at++)
+        if (strcmp(*at, type) == 0)
+            return true;
+    return false;
+}
+
+static struct lane *find_lane(struct atl_tasks *tasks, const char *type)
+{
+    for (size_t i = 1; i < tasks->lane_count; i++)
+        if (has_type(tasks->lanes[i].types, type))
+            return &tasks->lanes[i];
+    return &tasks->lanes[0];
 }
 
 /* How much of running_max the task uses. */
@@ -152,6 +175,7 @@ static struct task *add_task(struct atl_tasks *tasks, const struct atl_upid *par
 {
     struct task *task = atl_new0(struct task);
     task->tasks = tasks;
+    task->lane = find_lane(tasks, parts->type);
     task->parts = *parts;
     task->pid_fd = -1;
     (void)atl_copy(task->upid, sizeof task->upid, upid);
@@ -187,7 +211,7 @@ static void on_process_end(const struct atl_process_end *end, void *user)
     struct task *task = user;
     char reason[160];
     task->process = NULL;
-    task->tasks->running -= slots_of(task);
+    task->lane->running -= slots_of(task);
     if (end->signal != 0)
         (void)snprintf(reason, sizeof reason, "interrupted: worker was terminated by signal %d (%s)",
                        end->signal, strsignal(end->signal));
@@ -205,7 +229,7 @@ static void on_adopted_end(void *user, unsigned int events)
     task->watch = NULL;
     (void)close(task->pid_fd);
     task->pid_fd = -1;
-    task->tasks->running -= slots_of(task);
+    task->lane->running -= slots_of(task);
     finish_task(task, "interrupted: worker died");
 }
 
@@ -263,18 +287,20 @@ static void spawn_worker(struct task *task)
         finish_task(task, err.text);
         return;
     }
-    tasks->running += slots_of(task);
+    task->lane->running += slots_of(task);
     notify_change(task);
 }
 
 static void start_queued(struct atl_tasks *tasks)
 {
-    while (!tasks->closing && tasks->queued > 0 && tasks->running < tasks->running_max) {
-        struct task *task = tasks->first;
-        while (task->state != ATL_TASK_QUEUED)
-            task = task->next;
-        tasks->queued--;
-        spawn_worker(task);
+    for (struct lane *lane = tasks->lanes; lane < tasks->lanes + tasks->lane_count; lane++) {
+        while (!tasks->closing && lane->queued > 0 && lane->running < lane->running_max) {
+            struct task *task = tasks->first;
+            while (task->state != ATL_TASK_QUEUED || task->lane != lane)
+                task = task->next;
+            lane->queued--;
+            spawn_worker(task);
+        }
     }
 }
 
@@ -320,10 +346,7 @@ static enum atl_code build_upid(const struct atl_tasks *tasks, const struct atl_
 
 static bool is_urgent(const struct atl_tasks *tasks, const char *type)
 {
-    for (const char *const *at = tasks->urgent_types; at != NULL && *at != NULL; at++)
-        if (strcmp(*at, type) == 0)
-            return true;
-    return false;
+    return has_type(tasks->urgent_types, type);
 }
 
 /* Makes the task's folder. An urgent task tries both spools, the more promising one first. */
@@ -379,9 +402,10 @@ enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_star
         return ATL_OK;
     }
     bool queues = !is_session(tasks, start->type);
-    if (queues && tasks->running >= tasks->running_max && tasks->queued >= tasks->queue_max)
+    struct lane *lane = find_lane(tasks, start->type);
+    if (queues && lane->running >= lane->running_max && lane->queued >= tasks->queue_max)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%u tasks are already queued, try again later",
-                        tasks->queued);
+                        lane->queued);
     enum atl_code code = build_upid(tasks, start, &parts, upid, err);
     if (code != ATL_OK)
         return code;
@@ -393,7 +417,7 @@ enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_star
     memcpy(task->request_id, start->request_id, ATL_REQUEST_ID_SIZE);
     (void)atl_copy(ret_upid, ATL_UPID_MAX, upid);
     if (queues)
-        tasks->queued++;
+        lane->queued++;
     else
         spawn_worker(task);
     start_queued(tasks);
@@ -460,10 +484,10 @@ static void check_adopted(void *user)
         task->check_timer = atl_loop_timer(tasks->loop, RECHECK_DELAY, 0, check_adopted, task);
         return;
     }
-    tasks->running -= slots_of(task);
+    task->lane->running -= slots_of(task);
     if (info.state == ATL_TASK_QUEUED) {
         task->state = ATL_TASK_QUEUED; /* it never began */
-        tasks->queued++;
+        task->lane->queued++;
         start_queued(tasks);
     } else {
         finish_task(task, "interrupted: worker died");
@@ -492,7 +516,7 @@ static void adopt_task(struct atl_tasks *tasks, const char *upid)
     if (info.state == ATL_TASK_STOPPED)
         return;
     task->state = ATL_TASK_RUNNING;
-    tasks->running += slots_of(task);
+    task->lane->running += slots_of(task);
     check_adopted(task);
 }
 
@@ -568,7 +592,12 @@ enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl
     tasks->run_dir = atl_strdup(options->run_dir);
     tasks->state_dir = atl_strdup(options->state_dir);
     tasks->dir = atl_format("%s/tasks/%s", options->state_dir, options->service);
-    tasks->running_max = options->running_max > 0 ? options->running_max : RUNNING_DEFAULT;
+    tasks->lanes[0].running_max = options->running_max > 0 ? options->running_max : RUNNING_DEFAULT;
+    tasks->lane_count = options->lane_count + 1;
+    atl_assert(tasks->lane_count <= LANES_MAX);
+    for (size_t i = 0; i < options->lane_count; i++)
+        tasks->lanes[i + 1] =
+            (struct lane){.types = options->lanes[i].types, .running_max = options->lanes[i].running_max};
     tasks->queue_max = options->queue_max > 0 ? options->queue_max : QUEUE_DEFAULT;
     tasks->on_change = options->on_change;
     tasks->user = options->user;

@@ -53,14 +53,20 @@ struct atl_tasks;
 /* Called from the loop when a task has started and when it has ended. info is borrowed. */
 typedef void atl_task_change_fn(const struct atl_task_info *info, void *user);
 
+/* Task types with slots and a queue of their own. They never wait for the tasks of another lane. */
+struct atl_task_lane {
+    const char *const *types; /* static, NULL-terminated */
+    unsigned int running_max;
+};
+
 struct atl_tasks_options {
     struct atl_loop *loop;
     const char *service;
     const char *node;
     const char *run_dir;
     const char *state_dir;
-    unsigned int running_max;      /* at one time; 0: 8 */
-    unsigned int queue_max;        /* waiting; 0: 256 */
+    unsigned int running_max;      /* at one time, of the types that no lane names; 0: 8 */
+    unsigned int queue_max;        /* waiting in each lane; 0: 256 */
     atl_task_change_fn *on_change; /* or NULL */
     void *user;
     /*
@@ -74,6 +80,8 @@ struct atl_tasks_options {
     /* True for types that last as long as a user likes. They start at once and do not count for running_max,
      * so the caller must limit them. May be NULL. */
     bool (*is_session)(const char *type);
+    const struct atl_task_lane *lanes; /* copied; may be NULL */
+    size_t lane_count;                 /* at most 7 */
 };
 
 struct atl_task_start {

@@ -108,6 +108,7 @@ static void changed(const struct atl_task_info *info, void *user)
 
 static void open_tasks(struct fixture *f)
 {
+    static const char *const quick[] = {"warn", NULL};
     struct atl_error err = {0};
     struct atl_tasks_options options = {.loop = f->loop,
                                         .service = "tester",
@@ -115,6 +116,8 @@ static void open_tasks(struct fixture *f)
                                         .run_dir = f->dir,
                                         .state_dir = f->dir,
                                         .running_max = f->running_max,
+                                        .lanes = &(const struct atl_task_lane){quick, 1},
+                                        .lane_count = 1,
                                         .queue_max = 4,
                                         .on_change = changed,
                                         .user = f};
@@ -304,6 +307,25 @@ static void tasks_wait_for_their_turn_and_the_queue_is_bounded(void **state)
         assert_string_equal(wait_state(f, upids[i], ATL_TASK_STOPPED).exit, "OK");
     assert_string_equal(wait_state(f, upids[7], ATL_TASK_STOPPED).exit, "stopped before it began");
     assert_int_equal(f->started, 7);
+}
+
+static void a_full_lane_does_not_delay_another(void **state)
+{
+    struct fixture *f = *state;
+    char slow[8][ATL_UPID_MAX];
+    char quick[3][ATL_UPID_MAX];
+    for (int i = 0; i < 8; i++)
+        start(f, "wait", slow[i]);
+    for (int i = 0; i < 3; i++)
+        start(f, "warn", quick[i]);
+    assert_int_equal(status(f, quick[1]).state, ATL_TASK_QUEUED);
+    for (int i = 0; i < 3; i++)
+        (void)wait_state(f, quick[i], ATL_TASK_STOPPED);
+    assert_int_equal(status(f, slow[4]).state, ATL_TASK_QUEUED);
+    ATL_FREE_AT_EXIT char *go = atl_format("%s/go", f->dir);
+    (void)close(open(go, O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
+    for (int i = 0; i < 8; i++)
+        assert_string_equal(wait_state(f, slow[i], ATL_TASK_STOPPED).exit, "OK");
 }
 
 static void a_restarted_agent_adopts_live_tasks_and_ends_dead_ones(void **state)
@@ -568,6 +590,7 @@ int main(int argc, char **argv)
         task_test(the_same_request_is_the_same_task),
         task_test(a_running_task_reports_progress_and_can_be_stopped),
         task_test(tasks_wait_for_their_turn_and_the_queue_is_bounded),
+        task_test(a_full_lane_does_not_delay_another),
         task_test(a_restarted_agent_adopts_live_tasks_and_ends_dead_ones),
         task_test(an_agent_that_stops_right_after_a_start_loses_no_task),
         task_test(a_pid_that_is_anothers_by_now_gets_no_signal),

@@ -32,6 +32,20 @@ static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown", "qmpause"
                                            "vzstop",     "vzshutdown", "vzsuspend",  "vzdestroy", "hastop",
                                            "hashutdown", "stopall",    "suspendall", NULL};
 
+/* Tasks that move data take long, and all types that no lane names count as such. */
+enum { DATA_TASKS_MAX = 64 };
+static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset",   "qmpause",  "qmresume",
+                                          "qmconfig", "vzstop",    "vzsuspend", "vzresume", NULL};
+static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
+/* These wait for the guest's operating system. */
+static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};
+/* These wait for other tasks, so they must not hold the slots of those. */
+static const char *const parent_tasks[] = {
+    "startall",     "stopall",      "suspendall", "migrateall", "drain",      "bulk-start", "bulk-shutdown",
+    "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
+static const struct atl_task_lane lanes[] = {
+    {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
+
 const struct atl_task_type *compute_task_types(size_t *ret_count)
 {
     static struct atl_task_type types[TASK_TYPES_MAX];
@@ -129,6 +143,9 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .node = compute->options.node,
                                             .run_dir = compute->options.run_dir,
                                             .state_dir = compute->options.state_dir,
+                                            .running_max = DATA_TASKS_MAX,
+                                            .lanes = lanes,
+                                            .lane_count = ATL_COUNT(lanes),
                                             .on_change = on_task_changed,
                                             .program = task_program,
                                             .urgent_types = urgent_tasks,
