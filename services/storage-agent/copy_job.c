@@ -221,6 +221,7 @@ struct storage_copy *storage_copy_new(struct storage_agent *agent, const char *s
     struct storage_copy *copy = atl_new0(struct storage_copy);
     uint8_t random[16];
     copy->copies = copies;
+    copy->polled_at = atl_loop_now(agent->loop); /* or it expires while it is being prepared */
     copy->source = -1;
     copy->slot.fd = -1;
     copy->stop = -1;

@@ -8,7 +8,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { THREADS_MAX = 16 };
+enum { THREADS_MAX = 128 };
 
 struct list {
     struct storage_pool_job *first;
@@ -26,6 +26,8 @@ struct storage_pool {
     int event;
     struct atl_watch *watch;
     unsigned int threads;
+    unsigned int threads_max;
+    unsigned int busy; /* threads that run a job */
     pthread_t thread[THREADS_MAX];
 };
 
@@ -69,9 +71,11 @@ static void *run_worker(void *user)
             continue;
         }
         pool->waiting_count--;
+        pool->busy++;
         assert_success(pthread_mutex_unlock(&pool->lock));
         pool_job->run(pool_job);
         assert_success(pthread_mutex_lock(&pool->lock));
+        pool->busy--;
         list_add(&pool->finished, pool_job);
         uint64_t one = 1;
         ssize_t written = write(pool->event, &one, sizeof one);
@@ -97,6 +101,19 @@ static void on_jobs_finished(void *user, unsigned int events)
     }
 }
 
+/* The thread blocks all signals, because the loop handles them. */
+static void add_thread(struct storage_pool *pool)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    assert_success(pthread_sigmask(SIG_SETMASK, &all, &before));
+    if (pthread_create(&pool->thread[pool->threads], NULL, run_worker, pool) == 0)
+        pool->threads++;
+    assert_success(pthread_sigmask(SIG_SETMASK, &before, NULL));
+    atl_assert(pool->threads > 0); /* after a later failure the job waits for an existing thread */
+}
+
 struct storage_pool *storage_pool_new(struct atl_loop *loop, unsigned int threads, unsigned int queue_max)
 {
     atl_assert(threads >= 1);
@@ -110,14 +127,8 @@ struct storage_pool *storage_pool_new(struct atl_loop *loop, unsigned int thread
     pool->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     atl_assert(pool->event >= 0);
     pool->watch = atl_loop_fd(loop, pool->event, ATL_READ, on_jobs_finished, pool);
-    /* Block all signals in the threads, because the loop handles them. */
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    assert_success(pthread_sigmask(SIG_SETMASK, &all, &before));
-    for (; pool->threads < threads; pool->threads++)
-        assert_success(pthread_create(&pool->thread[pool->threads], NULL, run_worker, pool));
-    assert_success(pthread_sigmask(SIG_SETMASK, &before, NULL));
+    pool->threads_max = threads;
+    add_thread(pool);
     return pool;
 }
 
@@ -156,6 +167,8 @@ enum atl_code storage_pool_add(struct storage_pool *pool, struct storage_pool_jo
     if (!full) {
         list_add(&pool->waiting, pool_job);
         pool->waiting_count++;
+        if (pool->busy + pool->waiting_count > pool->threads && pool->threads < pool->threads_max)
+            add_thread(pool);
         assert_success(pthread_cond_signal(&pool->wake));
     }
     assert_success(pthread_mutex_unlock(&pool->lock));

@@ -18,7 +18,8 @@ struct storage_pool_job {
     bool dropped; /* run() was never called: the pool ended */
 };
 
-/* threads: 1..16. queue_max: maximum number of waiting jobs. Never returns NULL. */
+/* Starts up to `threads` (1..128) threads as jobs need them. queue_max: maximum number of waiting jobs. Never
+ * returns NULL. */
 struct storage_pool *storage_pool_new(struct atl_loop *loop, unsigned int threads, unsigned int queue_max);
 
 /* Waits for running jobs, drops queued jobs and joins the threads. Calls done() for every job. */

@@ -4,8 +4,9 @@
 #include "io/log.h"
 #include "storage.h"
 
-enum { THREADS = 4, QUEUE_MAX = 256, COPY_THREADS = 2, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
-enum { CLONE_THREADS = 16, SNAPSHOT_THREADS = 4 };
+/* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
+enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
+enum { CLONE_THREADS = 64, SNAPSHOT_THREADS = 64 };
 
 /* Removing a volume must work when the disk is full. */
 static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
