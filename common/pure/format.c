@@ -150,6 +150,8 @@ static const struct format formats[] = {
      "none|cdrom|" VOLUME_ID "|/"
      "[^\\x00-\\x1f\\x7f]*",
      NULL, "a volume id, as STORAGE:VOLUME, an absolute path, cdrom or none"},
+    {"root-volume", VOLUME_ID "|/[^\\x00-\\x1f\\x7f]*|[0-9]+(?:\\.[0-9]+)?", NULL,
+     "a volume id, as STORAGE:VOLUME, an absolute path or a size in GiB"},
     {"storage-pair", "1|[A-Za-z][A-Za-z0-9._-]*[A-Za-z0-9](?::[A-Za-z][A-Za-z0-9._-]*[A-Za-z0-9])?", NULL,
      "a storage id, a pair SOURCE:TARGET or 1"},
     {"string", "[\\s\\S]*", NULL, "text"},

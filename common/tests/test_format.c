@@ -26,6 +26,7 @@ static const struct sample samples[] = {
      {"local", "local:", ":x", "local: x", "a:x", "local:a\nb"}},
     {"pve-volume-id-or-qm-path", {"none", "cdrom", "/dev/sda", "local:1"}, {"x", "", "dev/sda"}},
     {"pve-volume-id-or-absolute-path", {"/a", "local:x"}, {"none", "a"}},
+    {"root-volume", {"/a", "local:8", "8", "0.5"}, {"none", "8G", "1."}},
     {"pve-userid",
      {"root@pam", "a.b@x-y", "me@corp@ad"},
      {"root", "root@", "@pam", "a b@pam", "a:b@pam", "a@1"}},

@@ -252,7 +252,6 @@ class WithoutGuest(OneNode):
         before = self.files()
         self.refused("storage 'nowhere' does not exist", "create", url, vmid=7200, scsi0="nowhere:1")
         self.refused("iothread", "create", url, vmid=7200, ide0="local:1,iothread=1")
-        self.refused("device 'scsi5' does not exist", "create", url, vmid=7200, boot="order=scsi5")
         self.refused("import", "create", url, vmid=7200, scsi0="local:0,import-from=local:import/none.qcow2")
         self.refused("balloon", "create", url, vmid=7200, memory=128, balloon=256)
         self.refused("does not exist", "get", self.node.guest(7200, "/config"))

@@ -207,9 +207,10 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
     if (config->rootfs == NULL) {
         config->rootfs = pb_lxc_rootfs_new(arena);
     }
-    if (config->rootfs->volume == NULL)
+    const char *volume = config->rootfs->volume != NULL ? config->rootfs->volume : "4";
+    if (compute_ct_volume_kind(volume) == COMPUTE_CT_VOLUME_BAD) /* only a size */
         config->rootfs->volume = atl_arena_format(
-            arena, "%s:4", create_op->create.storage != NULL ? create_op->create.storage : "local");
+            arena, "%s:%s", create_op->create.storage != NULL ? create_op->create.storage : "local", volume);
     if (compute_ct_volume_kind(config->rootfs->volume) != COMPUTE_CT_VOLUME_NEW)
         return atl_fail(err, ATL_E_INVALID, "rootfs",
                         "a new container needs a new root volume, such as local:8");

@@ -33,6 +33,7 @@ struct update_op { /* lives in the request's arena */
     size_t pending_frees; /* removals that the answer waits for */
     struct compute_ct_change change;
     struct compute_ct_doc doc;
+    struct compute_ct_doc before; /* without the change */
     struct atl_error error;
 };
 
@@ -297,12 +298,28 @@ static uint32_t root_id(struct update_op *update_op)
     return compute_ct_mount_root_id(update_op->in->config->mp[update_op->next_mp]->value->idmap, map);
 }
 
+/* Copies the size if the mount point keeps its volume, so that a slow storage does not delay the change. */
+static bool reuse_size(const struct update_op *update_op, uint32_t index, Atoll__Lxc__V1__Mp *mp)
+{
+    const Atoll__Lxc__V1__Config *before = update_op->before.now->config;
+    for (size_t i = 0; i < before->n_mp; i++) {
+        const Atoll__Lxc__V1__Mp *old = before->mp[i]->value;
+        if (before->mp[i]->index != index || old->volume == NULL || old->size == NULL ||
+            strcmp(old->volume, mp->volume) != 0 || (mp->size != NULL && strcmp(mp->size, old->size) != 0))
+            continue;
+        mp->size = old->size;
+        return true;
+    }
+    return false;
+}
+
 static void next_volume(struct update_op *update_op)
 {
     struct atl_arena *arena = atl_request_arena(update_op->request);
     const Atoll__Lxc__V1__Config *set = update_op->in->config;
     while (set != NULL && update_op->next_mp < set->n_mp &&
-           compute_ct_volume_kind(set->mp[update_op->next_mp]->value->volume) == COMPUTE_CT_HOST_PATH)
+           (compute_ct_volume_kind(set->mp[update_op->next_mp]->value->volume) == COMPUTE_CT_HOST_PATH ||
+            reuse_size(update_op, set->mp[update_op->next_mp]->index, set->mp[update_op->next_mp]->value)))
         update_op->next_mp++;
     if (set == NULL || update_op->next_mp >= set->n_mp) {
         commit_config(update_op);
@@ -375,6 +392,8 @@ void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMe
         code = compute_ct_check_config_permission(module, request, update_op->in->vmid, set,
                                                   now->has_unprivileged && now->unprivileged, err);
     }
+    if (code == ATL_OK)
+        code = compute_ct_load_doc(module, update_op->in->vmid, arena, &update_op->before, err);
     if (code == ATL_OK)
         code = check_rootfs(update_op);
     if (code == ATL_OK)

@@ -156,9 +156,10 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
         enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
         if (code != ATL_OK || info->linkable)
             return code == ATL_OK ? link_disk(op, *disk->file, ret_volid, err) : code;
+        /* Clients that set the option `template` expect full=0 to work, and accept no warnings. */
         if (op->request->has_full)
-            return atl_fail(err, ATL_E_STATE, "full", "Linked clone feature is not supported for drive '%s'",
-                            disk->name);
+            atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
+                         disk->volid);
     }
     Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
     request.volid = *disk->file;

@@ -33,6 +33,7 @@ struct compute_push {
     uint64_t epoch;
     uint64_t sequence;
     bool want_full;
+    bool missed;             /* a push was due while the last one had no answer yet */
     struct sent_guest *sent; /* sorted by vmid */
     size_t sent_count;
     struct sent_task *tasks; /* the newest, and older ones that have not ended */
@@ -192,17 +193,18 @@ static void on_push_reply(const struct atl_reply *reply, void *user)
         return;
     }
     const Atoll__Store__V1__PushReply *answer = (const Atoll__Store__V1__PushReply *)reply->output;
-    if (!answer->has_want_full || !answer->want_full)
-        return;
-    push->want_full = true;
-    compute_push_soon(push);
+    if (answer->has_want_full && answer->want_full)
+        push->want_full = true;
+    if (push->want_full || push->missed)
+        compute_push_soon(push);
 }
 
 static void push_now(void *user)
 {
     struct compute_push *push = user;
-    if (push->call != NULL)
-        return; /* one push at a time; the next period catches up */
+    push->missed = push->call != NULL;
+    if (push->missed)
+        return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Store__V1__PushRequest request = pb_store_push_request();
     request.node = atl_arena_strdup(&arena, push->compute->options.node);

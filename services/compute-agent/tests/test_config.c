@@ -97,7 +97,6 @@ static const struct bad_case {
     {"net0: e1000=BC:24:11:00:00:01,bridge=vmbr0,mtu=1400\n", "net0", "mtu"},
     {"net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,mtu=500\n", "net0", "576"},
     {"net0: virtio=01:24:11:00:00:01,bridge=vmbr0\n", "net0", "multicast"},
-    {"boot: order=scsi3\n", "boot", "device 'scsi3' does not exist"},
     {"memory: 512\nballoon: 513\n", "balloon", "512"},
     {"cores: 2\nvcpus: 3\n", "vcpus", "sockets times cores (2)"},
     {"cores: 5000\n", "cores", "4096"},

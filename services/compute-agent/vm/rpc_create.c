@@ -156,6 +156,15 @@ static void check_drive(struct create_op *create_op, const struct compute_drive 
     }
 }
 
+/* Clients often name a boot disk that they import afterwards. */
+static void warn_about_boot_order(const struct create_op *create_op)
+{
+    struct atl_errors *errors = atl_arena_new(atl_request_arena(create_op->request), struct atl_errors);
+    compute_config_check_boot(create_op->config, errors);
+    for (size_t i = 0; i < errors->count; i++)
+        atl_request_warn(create_op->request, "boot: %s", errors->items[i].text);
+}
+
 static void check_bridges(const struct create_op *create_op)
 {
     if (create_op->qemu->driver == &compute_fake_driver)
@@ -200,6 +209,7 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     check_bridges(create_op);
     if (create_op->errors->count > 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");
+    warn_about_boot_order(create_op);
     create_op->spec = compute_vm_task_spec_new(qemu, create_op->request, create_op->in->vmid,
                                                atl_request_arena(create_op->request));
     return ATL_OK;
@@ -253,7 +263,7 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
                          "storage: has no effect: each drive names its storage, as in scsi0=local:32");
     if (create_op->in->bwlimit > 0)
         atl_request_warn(request, "bwlimit: has no effect: only the bwlimit of the storage limits an import");
-    compute_vm_look_up_volumes(create_op->qemu, request, create_op->config, check_storages, create_op);
+    compute_vm_look_up_volumes(create_op->qemu, request, NULL, create_op->config, check_storages, create_op);
 }
 
 /* --- delete, resize --- */

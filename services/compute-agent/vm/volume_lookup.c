@@ -10,6 +10,8 @@ struct lookup { /* lives in the arena of the request */
     Atoll__Qemu__V1__Config *set;
     const struct compute_drive *drives;
     size_t count;
+    const struct compute_drive *attached; /* before the change */
+    size_t attached_count;
     size_t at;
     void (*then)(void *user);
     void *user;
@@ -56,6 +58,28 @@ static void on_path_reply(const struct atl_reply *reply, void *user)
     }
 }
 
+static bool is_kept(const char *wanted, const char *present)
+{
+    return wanted == NULL || (present != NULL && strcmp(wanted, present) == 0);
+}
+
+/* Copies the size if the drive keeps its volume. Another size or format is checked against the storage. */
+static bool reuse_size(struct lookup *lookup, const struct compute_drive *item)
+{
+    Atoll__Qemu__V1__Drive *drive = item->drive;
+    for (size_t i = 0; drive->file != NULL && drive->import_from == NULL && i < lookup->attached_count; i++) {
+        const Atoll__Qemu__V1__Drive *old = lookup->attached[i].drive;
+        if (strcmp(lookup->attached[i].name, item->name) != 0 || !is_kept(drive->file, old->file) ||
+            !is_kept(drive->format, old->format) || !is_kept(drive->size, old->size) ||
+            (old->size == NULL && !compute_drive_is_cloudinit(old)))
+            continue;
+        drive->size = old->size;
+        compute_state_disk_store(lookup->set, item);
+        return true;
+    }
+    return false;
+}
+
 static void look_up_next(struct lookup *lookup)
 {
     for (; lookup->at < lookup->count; lookup->at++) {
@@ -65,7 +89,8 @@ static void look_up_next(struct lookup *lookup)
         struct compute_new_volume fresh;
         char storage[101];
         path.volid = compute_drive_is_new(drive, &fresh) ? drive->import_from : drive->file;
-        if (!compute_volume_storage(path.volid, storage, sizeof storage))
+        if (!compute_volume_storage(path.volid, storage, sizeof storage) ||
+            reuse_size(lookup, &lookup->drives[lookup->at]))
             continue;
         (void)atl_bus_call(lookup->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base, &options,
                            on_path_reply, lookup);
@@ -75,11 +100,14 @@ static void look_up_next(struct lookup *lookup)
 }
 
 void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_request *request,
-                                Atoll__Qemu__V1__Config *set, void (*then)(void *user), void *user)
+                                const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
+                                void (*then)(void *user), void *user)
 {
     struct lookup *lookup = atl_arena_new(atl_request_arena(request), struct lookup);
     *lookup = (struct lookup){.qemu = qemu, .request = request, .set = set, .then = then, .user = user};
     if (set != NULL)
         lookup->drives = compute_drives_and_state(set, atl_request_arena(request), &lookup->count);
+    if (now != NULL)
+        lookup->attached = compute_drives_and_state(now, atl_request_arena(request), &lookup->attached_count);
     look_up_next(lookup);
 }

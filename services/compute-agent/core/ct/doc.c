@@ -45,8 +45,14 @@ enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_ar
     if (doc.count == 0) {
         compute_ct_doc_new(NULL, arena, &doc);
     }
-    for (size_t i = 0; i < doc.count; i++)
-        add_missing_messages((Atoll__Lxc__V1__File *)doc.sections[i].message, arena);
+    for (size_t i = 0; i < doc.count; i++) {
+        Atoll__Lxc__V1__File *file = (Atoll__Lxc__V1__File *)doc.sections[i].message;
+        add_missing_messages(file, arena);
+        const char *root = file->config->rootfs != NULL ? file->config->rootfs->volume : NULL;
+        if (root != NULL && root[strspn(root, "0123456789.")] == '\0') /* only a request may give a size */
+            return atl_fail(err, ATL_E_INVALID, NULL,
+                            "cannot parse the container configuration: rootfs: '%s' is not a volume", root);
+    }
     doc.now = (Atoll__Lxc__V1__File *)doc.sections[0].message;
     for (size_t i = 1; i < doc.count; i++) {
         if (!compute_ct_pending_name(doc.sections[i].name))

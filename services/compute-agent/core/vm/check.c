@@ -135,7 +135,7 @@ static void check_nets(const Atoll__Qemu__V1__Config *config, struct atl_errors 
     }
 }
 
-static void check_boot(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
+void compute_config_check_boot(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
 {
     if (config->boot == NULL || config->boot->order == NULL)
         return;
@@ -194,7 +194,6 @@ enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config, struct
     size_t before = errors->count;
     check_drives(config, errors);
     check_nets(config, errors);
-    check_boot(config, errors);
     check_sizes(config, errors);
     check_numa(config, errors);
     check_cloudinit(config, errors);

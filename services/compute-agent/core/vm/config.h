@@ -56,11 +56,14 @@ const char *compute_list_remove(const char *list, const char *name, struct atl_a
 
 /*
  * Checks for conflicts between settings, such as options that a bus does not support, a balloon larger than
- * the memory, or missing boot devices.
+ * the memory.
  * Errors: ATL_E_INVALID, with each fault in `errors`.
  */
 ATL_MUST_CHECK enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config,
                                                   struct atl_errors *errors);
+
+/* Adds an error for each missing boot device. A VM can start without them, and may get its disks later. */
+void compute_config_check_boot(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors);
 
 /* The part of compute_config_check() for firmware, memory and the devices of the host. */
 void compute_config_check_devices(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors);

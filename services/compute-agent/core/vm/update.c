@@ -553,13 +553,16 @@ static const char *unused_names(const Atoll__Qemu__V1__Config *config, struct at
     return names;
 }
 
-static enum atl_code check_next(const struct compute_file *file, struct atl_errors *errors)
+static enum atl_code check_next(const struct compute_file *file, bool sets_boot, struct atl_errors *errors)
 {
     Atoll__Qemu__V1__Config *next = compute_config_next(file, file->arena);
     const char *at = file->pending_delete;
     for (const char *name = NULL; (name = next_name(&at, file->arena)) != NULL;)
         remove_from_boot_order(next, name, file->arena);
-    return compute_config_check(next, errors);
+    size_t before = errors->count;
+    if (sets_boot)
+        compute_config_check_boot(next, errors);
+    return errors->count > before ? ATL_E_INVALID : compute_config_check(next, errors);
 }
 
 /* before: the result of compute_cloudinit_settings() before the change, or NULL if it does not matter. */
@@ -611,7 +614,7 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
         apply_setting(&update, &settings[i]);
     plan_cloudinit(&update, cloudinit);
     keep_named_volumes(file, plan);
-    code = check_next(file, errors);
+    code = check_next(file, change->set != NULL && change->set->boot != NULL, errors);
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "Parameter verification failed.");
     return ATL_OK;
