@@ -170,7 +170,9 @@ class Settings(Case):
         mounts = {line.split()[1]: line.split() for line in read(self.proc(103) + "/mounts").splitlines()}
         self.assertEqual(mounts["/device"][0], loop)
         self.assertIn("usrjquota=aquota.user", mounts["/home"][3])
-        self.assertEqual(self.inside(103, f"test -b {mounts['/home'][0]} && true </dev/loop-control").returncode, 0)
+        quota_device = mounts["/home"][0]
+        self.assertEqual(self.inside(103, f"true <{quota_device} && true </dev/loop-control").returncode, 0)
+        self.assertIn("not permitted", self.inside(103, f"true >>{quota_device}").stderr)
         self.assertIn("not permitted", self.inside(103, "true >/dev/loop-control").stderr)
 
     def test_a_rate_limits_both_directions_until_the_stop(self) -> None:

@@ -14,7 +14,7 @@ from support.rest import ApiError
 from support.skips import require_root
 from support.wait import wait_until
 
-VM, CT = 100, 101
+VM, CT, QUOTA_CT = 100, 101, 102
 
 
 class KvmLab(Lab):
@@ -109,6 +109,41 @@ class Smoke(unittest.TestCase):
         self.assertTrue(wait_until(20, lambda: self.limited_to(80), 0.5), "the live change had no effect")
         self.assertEqual(self.guest_pids(), before)
         self.rest.put(f"/nodes/l1/lxc/{CT}/config", memory=64)
+
+    def inside(self, vmid, script, **options):
+        return self.shell(f"lxc-attach -P /run/atoll/lxc -n {vmid} -- /bin/sh -c '{script}' 2>&1", **options)
+
+    def test_3_a_mounted_volume_grows(self):
+        def size_mib():
+            blocks, block_size = self.inside(CT, 'stat -f -c "%b %S" /').split()
+            return int(blocks) * int(block_size) >> 20
+        pids, before = self.guest_pids(), size_mib()
+        self.inside(CT, "echo kept >/before-resize")
+        self.rest.wait(self.rest.put(f"/nodes/l1/lxc/{CT}/resize", disk="rootfs", size="+256M"), 300)
+        self.assertGreater(size_mib(), before + 200)
+        self.assertIn("size=1280M", self.rest.get(f"/nodes/l1/lxc/{CT}/config")["rootfs"])
+        self.assertEqual((self.inside(CT, "cat /before-resize"), self.guest_pids()), ("kept", pids))
+
+    def test_3_a_quota_stops_a_user_of_a_container(self):
+        url = f"/nodes/l1/lxc/{QUOTA_CT}"
+        self.rest.wait(self.rest.post("/nodes/l1/lxc", vmid=QUOTA_CT, ostemplate="local:vztmpl/atoll-busybox_1_amd64.tar.gz",
+                                      ostype="unmanaged", unprivileged=0, memory=64, rootfs="local:0.125",
+                                      mp0="local:0.0625,mp=/data,quota=1"), 300)
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(url, force=1), 300))
+        self.rest.wait(self.rest.post(url + "/status/start"), 300)
+        # The busybox template has no quota tools, so it gets those of the machine.
+        tools = "/sbin/quotacheck /sbin/quotaon /usr/sbin/setquota"
+        self.shell(f"tar -ch --hard-dereference -f - {tools} $(ldd {tools} | grep -o '/lib[^ ]*' | sort -u) | "
+                   f"lxc-attach -P /run/atoll/lxc -n {QUOTA_CT} -- /bin/tar -xf - -C /")
+        self.inside(QUOTA_CT, "set -e; echo tester:x:1000:1000::/:/bin/sh >>/etc/passwd; chmod 777 /data; "
+                              "/sbin/quotacheck -cugm -F vfsv0 /data; /sbin/quotaon -ug /data; "
+                              "/usr/sbin/setquota -u 1000 0 1024 0 0 /data")
+        write = "dd if=/dev/zero bs=64k count=32 of=/data/"
+        self.assertIn("quota exceeded", self.inside(QUOTA_CT, f'su tester -c "{write}limited"', check=False))
+        self.inside(QUOTA_CT, write + "free")
+        limited, free = map(int, self.inside(QUOTA_CT, "stat -c %s /data/limited /data/free").split())
+        self.assertTrue(0 < limited <= 1 << 20, limited)
+        self.assertEqual(free, 2 << 20)
 
     def test_4_apparmor_holds_the_guests(self):
         vm, ct = self.guest_pids()

@@ -27,7 +27,7 @@ def section(name: str) -> list[str]:
 
 SYSTEM = ["systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "zstd", "linux-image-amd64", "qemu-guest-agent",
           "apparmor", "ifupdown", "procps"]
-FOR_TESTS = [*section("guest"), *section("witness"), "iputils-ping"]
+FOR_TESTS = [*section("guest"), *section("witness"), "iputils-ping", "quota"]
 DISK_GIB = 6
 OFF = ["apt-daily.timer", "apt-daily-upgrade.timer", "e2scrub_reap.service", "e2scrub_all.timer", "fstrim.timer",
        "systemd-networkd-wait-online.service", "lxc-net.service", "dpkg-db-backup.timer"]

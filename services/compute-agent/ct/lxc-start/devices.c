@@ -48,7 +48,7 @@ static enum atl_code pass_device(const Atoll__Lxc__V1__StartSpec *spec, const At
     return add_rule(spec, container, is_privileged ? "allow" : "deny", rule, err);
 }
 
-/* The quota tools name a file system by its device. The container sees the node but may not open it. */
+/* The quota tools name a file system by its device, and quotacheck reads that device. */
 static enum atl_code show_quota_device(const Atoll__Lxc__V1__StartSpec *spec,
                                        const Atoll__Lxc__V1__Mount *volume, struct lxc_container *container,
                                        struct atl_error *err)
@@ -61,7 +61,9 @@ static enum atl_code show_quota_device(const Atoll__Lxc__V1__StartSpec *spec,
     ATL_FREE_AT_EXIT char *device =
         is_device ? atl_strdup(volume->source) : atl_format("/dev/loop%u", minor(info.st_dev));
     ATL_FREE_AT_EXIT char *entry = atl_format("%s %s none bind,create=file 0 0", device, device + 1);
-    return add_setting(container, "lxc.mount.entry", entry, err);
+    ATL_FREE_AT_EXIT char *rule = atl_format("b %u:%u r", major(info.st_dev), minor(info.st_dev));
+    enum atl_code code = add_setting(container, "lxc.mount.entry", entry, err);
+    return code == ATL_OK ? add_rule(spec, container, "allow", rule, err) : code;
 }
 
 /* The run folder may be mounted with nodev, so the nodes get a file system of their own. */
