@@ -105,6 +105,9 @@ ATL_MUST_CHECK enum atl_code cli_call_all_nodes(const struct cli_args *args,
 
 /* Returns the task id if the answer is a single string, otherwise NULL. */
 char *cli_upid_of(struct atl_arena *arena, const char *json);
+/* Like cli_task_follow(), but prints nothing. */
+ATL_MUST_CHECK enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid,
+                                           struct atl_error *err);
 /* Prints the log of a task until the task ends. Errors: ATL_E_UNKNOWN it failed; err has the reason. */
 ATL_MUST_CHECK enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid,
                                              struct atl_error *err);

@@ -178,5 +178,7 @@ enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport 
     code = run_raw(&terminal, err);
     atl_buf_done(&terminal.unsent);
     terminal.channel.close(terminal.channel.self);
-    return code;
+    const char *upid = cli_json_text(json.data, "upid", arena);
+    /* If the other side has ended the session, only its task knows whether it failed. */
+    return code == ATL_OK && !terminal.has_ended && upid != NULL ? cli_task_wait(transport, upid, err) : code;
 }

@@ -1,5 +1,6 @@
 /* Choosing the transport, following a task, and printing warnings. */
 #include "cli.h"
+#include "io/loop.h"
 
 #include <json-c/json.h>
 #include <stdio.h>
@@ -76,20 +77,21 @@ char *cli_upid_of(struct atl_arena *arena, const char *json)
     return atl_arena_strndup(arena, json + 1, length - 2);
 }
 
-enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid, struct atl_error *err)
+static enum atl_code wait_for_task(const struct cli_transport *transport, const char *upid, bool prints_log,
+                                   struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *node = strncmp(upid, "UPID:", 5) == 0 ? upid + 5 : upid;
     node = atl_arena_strndup(&arena, node, strcspn(node, ":"));
     const struct atl_param params[] = {{"node", node}, {"upid", upid}};
     uint64_t next = 0;
-    atl_ns pause = 50 * ATL_MS;
+    const atl_ns began = atl_clock_monotonic();
     for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         struct atl_errors errors = {0};
         enum atl_code code = transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetStatus, params,
                                              ATL_COUNT(params), &json, &errors, err);
-        if (code == ATL_OK)
+        if (code == ATL_OK && prints_log)
             code =
                 read_log(transport, node, upid, &next, err); /* after the status, so that no line is missed */
         if (code != ATL_OK)
@@ -102,11 +104,21 @@ enum atl_code cli_task_follow(const struct cli_transport *transport, const char 
             return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s",
                             result != NULL ? result : "the task ended without a result");
         }
-        struct timespec wait = {.tv_nsec = pause};
+        /* The pause grows with the task's age, so it adds only a few percent to any task. */
+        atl_ns pause = 2 * ATL_MS + (atl_clock_monotonic() - began) / 20;
+        struct timespec wait = {.tv_nsec = pause < 500 * ATL_MS ? pause : 500 * ATL_MS};
         (void)nanosleep(&wait, NULL);
-        if (pause < 500 * ATL_MS)
-            pause += pause / 4;
     }
+}
+
+enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid, struct atl_error *err)
+{
+    return wait_for_task(transport, upid, true, err);
+}
+
+enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid, struct atl_error *err)
+{
+    return wait_for_task(transport, upid, false, err);
 }
 
 void cli_warn(const char *text)

@@ -189,6 +189,12 @@ class Consoles(unittest.TestCase):
             self.assertEqual(command.process.wait(60), 0)
             self.assertEqual(command.settings(), command.settings_before)
 
+    def test_a_console_that_cannot_open_fails(self) -> None:
+        self.env.make_ct(108, tty=0)
+        with self.command("ct", "console", "108") as command:
+            command.expect("cannot open the container's terminal")
+            self.assertEqual(command.process.wait(60), 1)
+
     def test_the_default_terminal_of_a_container_is_its_first_free_tty(self) -> None:
         self.env.make_ct(104)
         with self.command("ct", "enter", "104") as shell:

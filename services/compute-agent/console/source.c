@@ -73,8 +73,13 @@ static void on_program_end(const struct atl_process_end *end, void *user)
     struct compute_console_worker *worker = user;
     worker->process = NULL;
     worker->has_program_ended = true;
-    if (end->exit_status > 0)
-        atl_task_log(worker->task, "%s exited with status %d", worker->work->argv[0], end->exit_status);
+    if (end->exit_status <= 0)
+        return;
+    const char *program = worker->work->argv[0];
+    /* A shell returns the status of the user's last command, and any program may fail after a hangup. */
+    if (strcmp(program, "lxc-console") == 0 && worker->links[0] != NULL)
+        (void)atl_fail(&worker->error, ATL_E_STATE, NULL, "cannot open the container's terminal");
+    atl_task_log(worker->task, "%s exited with status %d", program, end->exit_status);
 }
 
 /*
