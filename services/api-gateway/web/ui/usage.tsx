@@ -20,6 +20,8 @@ export function CpuMeter({ resource }: { resource: Resource }) {
 }
 
 export function BytesMeter({ used, total }: { used: number; total: number }) {
+    // The API leaves out the figures that the user may not see.
+    if (used === 0 && total === 0) return null;
     return (
         <Meter share={share(used, total)}>
             {formatBytes(used)}
