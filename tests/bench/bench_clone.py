@@ -3,12 +3,18 @@
 
 usage: bench_clone.py BUILD-DIR [MIB [CLONES]]     needs root; uses private namespaces and folders
 
-Atoll's time is that of one `atoll` command, which waits for its task. The peers sync their files, as Atoll does."""
+Atoll's time is that of one `atoll` command, which waits for its task. Each figure is the median of rounds in which Atoll and
+the peer take turns.
+
+A clone is a new disk and a new VM, both on stable storage. So the peer runs `qemu-img create` or `qemu-img convert`, syncs the
+file and its folder, and runs `virsh define`. The ratio to the disk work alone is printed too, without a budget.
+The peer of the snapshot is `virsh snapshot-create-as`. It pauses the guest and writes the memory into the qcow2 image."""
 import os
 import shutil
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from statistics import median
 
 import support_path  # noqa: F401
 from support.cli import CliError, atoll_command
@@ -20,6 +26,10 @@ from support.wait import wait_for
 from measure import block_sigterm, exit_on_sigterm, missed, report
 
 BUDGET = 1.2
+SHORT_ROUNDS, LONG_ROUNDS = 11, 3
+DOMAIN = ("<domain type='qemu'><name>peer</name><memory unit='MiB'>512</memory><os><type>hvm</type></os><devices>"
+          "<disk type='file'><driver name='qemu' type='qcow2'/><source file='{}'/><target dev='vda'/></disk>"
+          "</devices></domain>")
 
 
 def timed(*commands: list[str]) -> float:
@@ -39,16 +49,33 @@ def compare(name: str, ours: float, peer: float) -> None:
     report(f"{name}: ratio", ours / peer, "x", BUDGET)
 
 
+def compare_clone(node: VmNode, name: str, full: int, tool: list[str]) -> None:
+    """The last word of `tool` is the new image."""
+    copy = tool[-1]
+    virsh = ["virsh", "-c", node.uri]
+    with open(copy + ".xml", "w", encoding="utf-8") as out:
+        out.write(DOMAIN.format(copy))
+    ours, disk, whole = [], [], []
+    for _ in range(LONG_ROUNDS if full else SHORT_ROUNDS):
+        ours.append(timed(atoll(node, "clone", 100, "--newid", 101, "--full", full)))
+        run(*atoll_command(node.run, "api", "delete", node.guest(101)))
+        wait_for("the removal of the clone", 120, lambda: len(node.api("get", f"/nodes/{NODE}/qemu")) == 1)
+        disk.append(timed(tool, ["sync", copy, os.path.dirname(copy)]))
+        whole.append(disk[-1] + timed([*virsh, "define", copy + ".xml"]))
+        run(*virsh, "undefine", "peer")
+        os.unlink(copy)
+    compare(name, median(ours), median(whole))
+    report(f"{name}: ratio to qemu-img and sync alone", median(ours) / median(disk), "x")
+
+
 def measure_clones(node: VmNode, store: str, mib: int, clones: int) -> None:
     base, copy = f"{store}/images/100/base-100-disk-0.qcow2", f"{store}/copy.qcow2"
     run(*atoll(node, "create", 100, "--scsi0", f"local:{mib / 1024},format=qcow2"))
     run("qemu-img", "bench", "-w", "--pattern=7", "-s", "1M", "-c", str(mib), base.replace("base-", "vm-"))
     run(*atoll(node, "template", 100))
     run("sync", base)
-    compare("linked clone", timed(atoll(node, "clone", 100, "--newid", 101)),
-            timed(["qemu-img", "create", "-f", "qcow2", "-b", base, "-F", "qcow2", copy], ["sync", copy]))
-    compare(f"full clone of {mib} MiB", timed(atoll(node, "clone", 100, "--newid", 102, "--full", 1)),
-            timed(["qemu-img", "convert", "-O", "qcow2", base, copy], ["sync", copy]))
+    compare_clone(node, "linked clone", 0, ["qemu-img", "create", "-f", "qcow2", "-b", base, "-F", "qcow2", copy])
+    compare_clone(node, f"full clone of {mib} MiB", 1, ["qemu-img", "convert", "-O", "qcow2", base, copy])
     begin = time.monotonic()
     with ThreadPoolExecutor(clones) as pool:
         list(pool.map(lambda newid: run(*atoll(node, "clone", 100, "--newid", newid)), range(200, 200 + clones)))
@@ -66,8 +93,11 @@ def measure_snapshot(node: VmNode, store: str) -> None:
         except CliError:
             return False
     wait_for("the guest agent", 180, answers, 0.5)
-    compare("snapshot with memory", timed(atoll(node, "snapshot", 110, "--snapname", "ours", "--vmstate", 1)),
-            timed(["virsh", "-c", node.uri, "snapshot-create-as", "atoll-110", "peer", "--no-metadata"]))
+    ours, peer = [], []
+    for number in range(LONG_ROUNDS):
+        ours.append(timed(atoll(node, "snapshot", 110, "--snapname", f"ours{number}", "--vmstate", 1)))
+        peer.append(timed(["virsh", "-c", node.uri, "snapshot-create-as", "atoll-110", f"peer{number}", "--no-metadata"]))
+    compare("snapshot with memory", median(ours), median(peer))
 
 
 def main() -> int:
