@@ -263,7 +263,7 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
                          "storage: has no effect: each drive names its storage, as in scsi0=local:32");
     if (create_op->in->bwlimit > 0)
         atl_request_warn(request, "bwlimit: has no effect: only the bwlimit of the storage limits an import");
-    compute_vm_look_up_volumes(create_op->qemu, request, NULL, create_op->config, check_storages, create_op);
+    compute_vm_look_up_volumes(create_op->qemu, request, create_op->config, check_storages, create_op);
 }
 
 /* --- delete, resize --- */

@@ -313,8 +313,8 @@ static void begin_update(const struct update *from)
     update->by_worker = update->as_task || needs_worker(update, &plan);
     struct compute_file before = {0};
     bool is_read = compute_vm_load_config(update->qemu, update->vmid, arena, &before, &text, NULL) == ATL_OK;
-    compute_vm_look_up_volumes(update->qemu, update->request, is_read ? before.main->config : NULL,
-                               update->set, on_volumes_found, update);
+    compute_vm_look_up_changed_volumes(update->qemu, update->request, is_read ? before.main->config : NULL,
+                                       update->set, on_volumes_found, update);
 }
 
 static void answer_update(struct atl_request *request, const ProtobufCMessage *input, void *user)

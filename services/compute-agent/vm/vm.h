@@ -113,12 +113,14 @@ ATL_MUST_CHECK enum atl_code compute_vm_check_settings(const struct compute_vm_m
                                                        Atoll__Qemu__V1__Config *set, struct atl_error *err);
 
 /* Asks the storage-agent for the existing volumes that `set` names (it may be NULL), writes their sizes into
- * it and calls `then`. If a volume cannot be used, the request fails instead. A drive that keeps its volume
- * and size from `now` (it may be NULL) needs no call, so a slow storage does not delay a change of options.
- */
+ * it and calls `then`. If a volume cannot be used, the request fails instead. */
 void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_request *request,
-                                const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
-                                void (*then)(void *user), void *user);
+                                Atoll__Qemu__V1__Config *set, void (*then)(void *user), void *user);
+/* The same for a change. A drive that keeps its volume and size from `now` (it may be NULL) needs no call, so
+ * a slow storage does not delay a change of options. */
+void compute_vm_look_up_changed_volumes(struct compute_vm_module *qemu, struct atl_request *request,
+                                        const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
+                                        void (*then)(void *user), void *user);
 /* Adds the warnings of compute_request_ignored() to the answer. */
 void compute_vm_warn_ignored(struct atl_request *request, const Atoll__Qemu__V1__Config *set,
                              const Atoll__Qemu__V1__Config *whole);

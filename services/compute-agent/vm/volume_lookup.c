@@ -99,9 +99,9 @@ static void look_up_next(struct lookup *lookup)
     lookup->then(lookup->user);
 }
 
-void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_request *request,
-                                const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
-                                void (*then)(void *user), void *user)
+void compute_vm_look_up_changed_volumes(struct compute_vm_module *qemu, struct atl_request *request,
+                                        const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
+                                        void (*then)(void *user), void *user)
 {
     struct lookup *lookup = atl_arena_new(atl_request_arena(request), struct lookup);
     *lookup = (struct lookup){.qemu = qemu, .request = request, .set = set, .then = then, .user = user};
@@ -110,4 +110,10 @@ void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_reque
     if (now != NULL)
         lookup->attached = compute_drives_and_state(now, atl_request_arena(request), &lookup->attached_count);
     look_up_next(lookup);
+}
+
+void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_request *request,
+                                Atoll__Qemu__V1__Config *set, void (*then)(void *user), void *user)
+{
+    compute_vm_look_up_changed_volumes(qemu, request, NULL, set, then, user);
 }
