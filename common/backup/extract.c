@@ -135,18 +135,9 @@ static bool set_attributes(const struct atl_extractor *extractor, int fd, const 
 static void remember_folder(struct atl_extractor *extractor, const struct atl_pxar_entry *entry)
 {
     struct atl_arena *arena = &extractor->arena;
-    struct atl_pxar_xattr *xattrs = atl_arena_array(arena, struct atl_pxar_xattr, entry->xattr_count);
-    for (size_t i = 0; i < entry->xattr_count; i++)
-        xattrs[i] = (struct atl_pxar_xattr){
-            .name = atl_arena_strdup(arena, entry->xattrs[i].name),
-            .value = atl_arena_copy(arena, entry->xattrs[i].value, entry->xattrs[i].size),
-            .size = entry->xattrs[i].size};
     extractor->folders = atl_arena_grow(arena, extractor->folders, extractor->folder_count,
                                         &extractor->folder_capacity, sizeof *entry);
-    struct atl_pxar_entry *folder = &extractor->folders[extractor->folder_count++];
-    *folder = *entry;
-    folder->path = atl_arena_strdup(arena, entry->path);
-    folder->xattrs = xattrs;
+    extractor->folders[extractor->folder_count++] = atl_pxar_entry_copy(entry, arena);
 }
 
 /* --- entries --- */

@@ -38,6 +38,7 @@ set_target_properties(atl_bus_node PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_B
 atl_script_test(component bus_link test_bus_link.py 120)
 atl_script_test(component containers test_containers.py 300)
 atl_script_test(component ct_lifecycle test_ct_lifecycle.py 400)
+atl_script_test(component ct_backup test_ct_backup.py 900)
 atl_script_test(component sdn_network test_sdn_network.py 180)
 atl_script_test(component storage_node test_storage_node.py 180)
 atl_script_test(component backup_storages test_backup_storages.py 240)

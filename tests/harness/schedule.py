@@ -29,6 +29,8 @@ LONG = {
     "clients.clients": LongTest(80, (GATEWAY, "proto/")),
     "clients.day": LongTest(240, ("tests/clients/",)),
     "component.consoles": LongTest(70, (COMPUTE + "console/", GATEWAY)),
+    "component.ct_backup": LongTest(90, (COMPUTE + "backup/", COMPUTE + "ct/", "common/backup/",
+                                         "services/backup-agent/mover/")),
     "component.ct_lifecycle": LongTest(80, (COMPUTE + "ct/", COMPUTE + "core/ct/", STORAGE)),
     "component.guest_image": LongTest(30, ("deploy/",)),
     "component.kill": LongTest(60, ("common/bus/", "common/task/", "common/service/")),

@@ -8,6 +8,7 @@
 #define ATL_BACKUP_FORMAT_PXAR_H
 
 #include "backup/format/key_table.h"
+#include "pure/arena.h"
 #include "pure/error.h"
 
 enum {
@@ -59,6 +60,9 @@ struct atl_pxar_entry {
     /* Identifies the state of a file for the next backup; zero: none. Stored archives have no stamps. */
     struct atl_key stamp;
 };
+
+/* Returns a copy whose texts and attributes are in the arena. */
+struct atl_pxar_entry atl_pxar_entry_copy(const struct atl_pxar_entry *entry, struct atl_arena *arena);
 
 /* --- reading --- */
 

@@ -57,6 +57,21 @@ const char *atl_pxar_path_name(const char *path)
     return slash != NULL ? slash + 1 : path;
 }
 
+struct atl_pxar_entry atl_pxar_entry_copy(const struct atl_pxar_entry *entry, struct atl_arena *arena)
+{
+    struct atl_pxar_entry copy = *entry;
+    struct atl_pxar_xattr *xattrs = atl_arena_array(arena, struct atl_pxar_xattr, entry->xattr_count);
+    for (size_t i = 0; i < entry->xattr_count; i++) {
+        xattrs[i] = entry->xattrs[i];
+        xattrs[i].name = atl_arena_strdup(arena, xattrs[i].name);
+        xattrs[i].value = atl_arena_copy(arena, xattrs[i].value, xattrs[i].size);
+    }
+    copy.xattrs = xattrs;
+    copy.path = atl_arena_strdup(arena, entry->path);
+    copy.link = entry->link != NULL ? atl_arena_strdup(arena, entry->link) : NULL;
+    return copy;
+}
+
 void atl_pxar_payload_header(enum atl_pxar_payload kind, uint64_t size,
                              uint8_t ret_header[ATL_PXAR_HEADER_SIZE])
 {

@@ -4,4 +4,4 @@ target_sources(atoll-compute-agent PRIVATE assist.c restore_test.c)
 
 target_sources(atoll-compute-agent PRIVATE vm_backup.c)
 
-target_sources(atoll-compute-agent PRIVATE ct_backup.c)
+target_sources(atoll-compute-agent PRIVATE ct_backup.c ct_restore.c ct_task_backup.c ct_task_restore.c ct_transfer.c)

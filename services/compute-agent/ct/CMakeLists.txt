@@ -6,10 +6,10 @@ target_sources(atoll-compute-agent PRIVATE ct.c permissions.c rpc_actions.c rpc_
 pkg_check_modules(LXC REQUIRED IMPORTED_TARGET lxc)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 
-# Shared by both helpers: private mounts, and a sandbox inside the container's root.
+# Shared by the helpers: private mounts, and a sandbox inside the container's root.
 atl_library(ct_helper helper/idmap.c helper/mounts.c helper/sandbox.c helper/setup.c helper/spec.c helper/timezone.c
   LIBS compute_core atl_os atl_pure atl_proto)
-foreach(helper lxc-start lxc-unpack)
+foreach(helper lxc-start lxc-unpack lxc-files)
   file(GLOB helper_sources CONFIGURE_DEPENDS ${helper}/*.c)
   add_executable(atoll-${helper} ${helper_sources})
   target_link_libraries(atoll-${helper} PRIVATE ct_helper atl_flags)
@@ -28,3 +28,4 @@ else()
   target_link_libraries(atoll-lxc-start PRIVATE atl_io)
 endif()
 target_link_libraries(atoll-lxc-unpack PRIVATE PkgConfig::ARCHIVE)
+target_link_libraries(atoll-lxc-files PRIVATE atl_file_streams)

@@ -157,6 +157,21 @@ ATL_MUST_CHECK enum atl_code compute_ct_check_volume_permission(struct compute_c
                                                                 const char *field, const char *volume,
                                                                 struct atl_error *err);
 
+/* Checks the caller's permission for the options and settings of a new or restored container. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_create(struct compute_ct_module *module,
+                                                     struct atl_request *request,
+                                                     const Atoll__Lxc__V1__CreateRequest *create,
+                                                     struct atl_error *err);
+/* Requires VM.Allocate on the id or the pool. With `restore`, the rule in the proto also accepts VM.Backup.
+ */
+ATL_MUST_CHECK enum atl_code compute_ct_check_allocate(struct compute_ct_module *module,
+                                                       struct atl_request *request,
+                                                       const Atoll__Lxc__V1__CreateRequest *create,
+                                                       struct atl_error *err);
+/* Answers a creation with `restore` (in backup/). */
+void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,
+                              const Atoll__Lxc__V1__CreateRequest *create);
+
 /* Checks that the bridges for a start exist. Errors: ATL_E_STATE, naming the interface and the bridge. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_bridges(const Atoll__Lxc__V1__Config *config,
                                                       struct atl_error *err);

@@ -238,6 +238,42 @@ static enum atl_code check_id_free(const struct create_op *create_op, struct atl
     return ATL_OK;
 }
 
+enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct atl_request *request,
+                                      const Atoll__Lxc__V1__CreateRequest *create, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const Atoll__Lxc__V1__Config *config = create->config;
+    if (config->n_unused > 0)
+        return atl_fail(err, ATL_E_INVALID,
+                        atl_arena_format(arena, "unused%" PRIu32, config->unused[0]->index),
+                        "unused volumes can be deleted or used, but not set");
+    if (create->lock != NULL && (create->start || create->ha_managed))
+        return atl_fail(err, ATL_E_INVALID, "lock", "a locked container cannot be started or managed by HA");
+    enum atl_code code = compute_ct_check_lock_permission(module, request, create->lock, err);
+    if (code == ATL_OK)
+        code = compute_check_pool_permission(module->compute, request, create->pool, err);
+    if (code == ATL_OK)
+        code = compute_ha_check_add_permission(module->compute, request, create->ha_managed, err);
+    return code == ATL_OK ? compute_ct_check_config_permission(module, request, create->vmid, config,
+                                                               config->unprivileged, err)
+                          : code;
+}
+
+enum atl_code compute_ct_check_allocate(struct compute_ct_module *module, struct atl_request *request,
+                                        const Atoll__Lxc__V1__CreateRequest *create, struct atl_error *err)
+{
+    static const char *const allocate[] = {"VM.Allocate", NULL};
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_authorizer *authorizer = module->compute->authorizer;
+    const struct atl_principal *principal = atl_request_principal(request);
+    if (create->pool != NULL &&
+        atl_authorizer_require(authorizer, principal, atl_arena_format(arena, "/pool/%s", create->pool),
+                               allocate, NULL) == ATL_OK)
+        return ATL_OK;
+    return atl_authorizer_require(authorizer, principal,
+                                  atl_arena_format(arena, "/vms/%" PRIu32, create->vmid), allocate, err);
+}
+
 static enum atl_code check_request(struct create_op *create_op, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(create_op->request);
@@ -245,12 +281,6 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     struct compute_ct_host_info host_info =
         compute_ct_read_host_info(create_op->module, create_op->create.vmid, arena);
     struct compute_ct_plan plan;
-    if (config->n_unused > 0)
-        return atl_fail(err, ATL_E_INVALID,
-                        atl_arena_format(arena, "unused%" PRIu32, config->unused[0]->index),
-                        "unused volumes can be deleted or used, but not set");
-    if (create_op->create.lock != NULL && (create_op->create.start || create_op->create.ha_managed))
-        return atl_fail(err, ATL_E_INVALID, "lock", "a locked container cannot be started or managed by HA");
     const char *store = compute_ct_volume_store(create_op->create.ostemplate, arena);
     if (store == NULL || compute_ct_volume_kind(create_op->create.ostemplate) != COMPUTE_CT_VOLUME_EXISTING)
         return atl_fail(err, ATL_E_INVALID, "ostemplate",
@@ -260,27 +290,23 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
         create_op->module->compute->authorizer, atl_request_principal(create_op->request),
         atl_arena_format(arena, "/storage/%s", store), audit_store, err);
     if (code == ATL_OK)
-        code = compute_ct_check_lock_permission(create_op->module, create_op->request, create_op->create.lock,
-                                                err);
-    if (code == ATL_OK)
-        code = compute_check_pool_permission(create_op->module->compute, create_op->request,
-                                             create_op->create.pool, err);
-    if (code == ATL_OK)
-        code = compute_ha_check_add_permission(
-            create_op->module->compute, create_op->request,
-            create_op->create.has_ha_managed && create_op->create.ha_managed, err);
-    if (code == ATL_OK)
-        code = compute_ct_check_config_permission(create_op->module, create_op->request,
-                                                  create_op->create.vmid, config, config->unprivileged, err);
+        code = compute_ct_check_create(create_op->module, create_op->request, &create_op->create, err);
     return code == ATL_OK ? compute_ct_compile(config, NULL, 0, &host_info, arena, &plan, err) : code;
 }
 
 void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Lxc__V1__CreateRequest *in = (const Atoll__Lxc__V1__CreateRequest *)input;
+    if (in->restore) {
+        compute_ct_start_restore(user, request, in);
+        return;
+    }
     struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);
     *create_op = (struct create_op){.module = user, .request = request, .create = *in};
-    enum atl_code code = check_id_free(create_op, &create_op->error);
+    enum atl_code code =
+        in->has_restore ? compute_ct_check_allocate(user, request, in, &create_op->error) : ATL_OK;
+    if (code == ATL_OK)
+        code = check_id_free(create_op, &create_op->error);
     if (code == ATL_OK)
         code = atl_ssh_keys_check("ssh-public-keys", in->ssh_public_keys, false, &create_op->error);
     if (code == ATL_OK)

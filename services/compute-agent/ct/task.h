@@ -71,6 +71,13 @@ extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
 ATL_MUST_CHECK enum atl_code compute_ct_clone(struct compute_ct_task *worker, struct atl_error *err);
 
+/* Fills the reserved file of the worker from a backup (in backup/). It is a part of the create task. */
+ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
+/* Creates the volumes that worker->doc gives as STORAGE:SIZE. After a failure, some of them may exist. */
+ATL_MUST_CHECK enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
+/* Applies `start` and `ha-managed` to a container whose file is complete. */
+ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
+
 atl_task_fn compute_ct_task_remote; /* in move/ */
 
 /* In task_create.c, task_remove.c and move/task_ct.c. */

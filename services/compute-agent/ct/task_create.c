@@ -118,6 +118,18 @@ static enum atl_code create_volumes(struct create_op *create_op, struct atl_erro
     return code;
 }
 
+enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err)
+{
+    struct create_op create_op = {
+        .worker = worker, .config = worker->doc.now->config, .root = pb_lxc_mount()};
+    struct compute_ct_host_info host_info;
+    const struct atl_line *raw = NULL;
+    size_t raw_count = compute_ct_doc_raw(&worker->doc, &raw);
+    compute_ct_task_host_info(worker, create_op.config, &host_info);
+    create_op.map = compute_ct_map_build(create_op.config, raw, raw_count, &host_info, &worker->arena);
+    return create_volumes(&create_op, err);
+}
+
 /* Hashes the password for /etc/shadow with SHA-512, which all supported systems accept. */
 static char *password_hash(const char *password, struct atl_arena *arena, struct atl_error *err)
 {
@@ -247,6 +259,23 @@ static enum atl_code receive_container(struct compute_ct_task *worker, struct at
     return code;
 }
 
+enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err)
+{
+    bool start = worker->spec->create->has_start && worker->spec->create->start;
+    if (!start || worker->spec->create->ha_managed) /* otherwise the start logs them */
+        compute_ct_task_notices(worker);
+    if (worker->spec->create->has_ha_managed &&
+        worker->spec->create->ha_managed) /* the HA manager starts it */
+        return compute_ha_add(worker->task, &compute_ct_kind, worker->vmid, start, err);
+    if (!start)
+        return ATL_OK;
+    /* A failed start is only a warning: the container was created. */
+    struct atl_error error = {0};
+    if (compute_ct_start_guest(worker, &error) != ATL_OK)
+        atl_task_warn(worker->task, "%s", error.text);
+    return ATL_OK;
+}
+
 enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err)
 {
@@ -262,6 +291,8 @@ enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec,
         return compute_ct_clone(&worker, err);
     if (worker.spec->incoming != NULL)
         return receive_container(&worker, err);
+    if (worker.spec->create->restore)
+        return compute_ct_restore_new(&worker, err);
     struct create_op create_op = {.worker = &worker, .config = worker.spec->create->config};
     code = create_container(&create_op, err);
     worker.driver->clean(&worker.host, worker.vmid);
@@ -270,16 +301,5 @@ enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec,
             compute_guest_undo_create(&worker.guest, create_op.created, create_op.created_count);
         return code;
     }
-    bool start = worker.spec->create->has_start && worker.spec->create->start;
-    if (!start || worker.spec->create->ha_managed) /* otherwise the start logs them */
-        compute_ct_task_notices(&worker);
-    if (worker.spec->create->has_ha_managed && worker.spec->create->ha_managed) /* the HA manager starts it */
-        return compute_ha_add(task, &compute_ct_kind, worker.vmid, start, err);
-    if (!start)
-        return ATL_OK;
-    /* A failed start is only a warning: the container was created. */
-    struct atl_error error = {0};
-    if (compute_ct_start_guest(&worker, &error) != ATL_OK)
-        atl_task_warn(task, "%s", error.text);
-    return ATL_OK;
+    return compute_ct_finish_create(&worker, err);
 }

@@ -13,6 +13,7 @@ static const struct {
     {"rollback", 1, compute_ct_step_roll_back},
     {"template", 0, compute_ct_step_template},
     {"undo-copy", 0, compute_ct_step_undo_copy},
+    {"end-backup", 2, compute_ct_step_end_backup},
     {"free", 1, compute_ct_step_free},
     {"give", 4, compute_ct_step_give},
 };

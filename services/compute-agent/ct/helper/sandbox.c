@@ -42,7 +42,10 @@ static bool map_ids(pid_t pid, const Atoll__Lxc__V1__IdMap *map)
     for (size_t i = 0; i < ATL_COUNT(files); i++) {
         char path[64];
         (void)snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, files[i]);
-        if (atl_fs_write(path, text, strlen(text), NULL, NULL) != ATL_OK)
+        const char *lines = map->uid_map == NULL || map->gid_map == NULL ? text
+                            : i == 0                                     ? map->uid_map
+                                                                         : map->gid_map;
+        if (atl_fs_write(path, lines, strlen(lines), NULL, NULL) != ATL_OK)
             return false;
     }
     return true;

@@ -119,7 +119,7 @@ static const struct rights table[] = {
     {"compute-agent",
      {""},
      {"priv/"},
-     {"nodes/*/qemu-server/", "nodes/*/lxc/", "mapping/", "virtual-guest/", ".state/compute/"}},
+     {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/"}},
     {"config-store", {""}, {NULL}, {""}},
     {"ha-crm",
      {"", "priv/ha/"},

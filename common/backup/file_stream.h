@@ -1,0 +1,29 @@
+/*
+ * Buffered reads and writes on the socket between atoll-lxc-files and atoll-backup-files. All functions
+ * block. Errors: ATL_E_UNAVAILABLE the other program has ended.
+ *
+ * The socket carries an uncompressed tar archive or a plain pxar archive. Before a pxar backup, the mover
+ * sends the stamps of the previous backup as key records, and then a record of zeros. The archive refers to
+ * the previous payload stream for each file that has one of these stamps.
+ */
+#ifndef ATL_BACKUP_FILE_STREAM_H
+#define ATL_BACKUP_FILE_STREAM_H
+
+#include "backup/format/pxar.h"
+
+#define ATL_FILE_STREAM_ENDED "the stream of files ended too early" /* the text of that error */
+
+/* Exit codes of both programs, besides 0 and 1. */
+enum { ATL_FILE_STREAM_BROKEN = 4, ATL_FILE_STREAM_RETRY = 5 /* the previous backup may be damaged */ };
+
+/* A stream is used for one direction. Free it with free(). */
+struct atl_file_stream;
+struct atl_file_stream *atl_file_stream_new(int fd); /* fd is borrowed */
+
+struct atl_pxar_source atl_file_stream_source(struct atl_file_stream *stream);
+struct atl_pxar_sink atl_file_stream_sink(struct atl_file_stream *stream);
+ATL_MUST_CHECK enum atl_code atl_file_stream_write(struct atl_file_stream *stream, const void *bytes,
+                                                   size_t size, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_file_stream_flush(struct atl_file_stream *stream, struct atl_error *err);
+
+#endif

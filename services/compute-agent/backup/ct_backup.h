@@ -1,0 +1,54 @@
+/* Backups and restores of containers. */
+#ifndef COMPUTE_BACKUP_CT_BACKUP_H
+#define COMPUTE_BACKUP_CT_BACKUP_H
+
+#include "atoll/backup/v1/files.pb-c.h"
+#include "atoll/lxc/v1/files.pb-c.h"
+#include "backup/backup.h"
+#include "ct/journal.h"
+
+/*
+ * Reads the configuration from the backup of a container, and calls fn with it, in the request's arena. On
+ * failure, it answers the request instead. The caller has checked that the user may read the backup.
+ */
+typedef void compute_ct_contents_fn(const Atoll__Backup__V1__FilesContents *contents, void *user);
+void compute_ct_backup_describe(struct compute_agent *compute, struct atl_request *request,
+                                const Atoll__Backup__V1__BackupPlace *place, compute_ct_contents_fn *fn,
+                                void *user);
+
+/* Checks that a restore may replace a container. Errors: ATL_E_STATE. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid,
+                                                      bool running, struct atl_error *err);
+
+/* --- for workers --- */
+
+atl_task_fn compute_ct_task_backup;  /* "vzbackup" */
+atl_task_fn compute_ct_task_restore; /* "vzrestore": over an existing container */
+
+/* One run of atoll-lxc-files and atoll-backup-files. */
+struct compute_ct_transfer {
+    Atoll__Lxc__V1__FilesSpec *spec;
+    Atoll__Backup__V1__FilesJob *job;
+    int archive_fd;       /* if the place is a file */
+    int scratch_fd;       /* if the spec has a monitor */
+    uint64_t total_bytes; /* for the progress; 0: unknown */
+    /* Freezes or thaws the running container for the helper. */
+    enum atl_code (*pause)(void *user, bool freeze, struct atl_error *err);
+    void *user;
+    bool may_retry; /* result: the backup may succeed without the previous one */
+};
+/* Returns when both programs have ended. Errors: ATL_E_CANCELLED; ATL_E_IO with their message. */
+ATL_MUST_CHECK enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker,
+                                                      struct compute_ct_transfer *transfer,
+                                                      struct atl_error *err);
+
+/*
+ * Returns a spec with the id map and the volumes of worker->doc for which `includes` is true, in the
+ * worker's arena. The other mount points are covered. Errors: ATL_E_UNIMPLEMENTED the driver has no files.
+ */
+ATL_MUST_CHECK enum atl_code compute_ct_files_spec(struct compute_ct_task *worker,
+                                                   bool (*includes)(const char *slot, void *user), void *user,
+                                                   Atoll__Lxc__V1__FilesSpec **ret_spec,
+                                                   struct atl_error *err);
+
+#endif

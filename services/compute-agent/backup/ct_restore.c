@@ -1,0 +1,257 @@
+/*
+ * The method that restores a container. It reads the configuration from the backup, checks it like the
+ * settings of a creation, and passes the result to the task.
+ */
+#include <string.h>
+
+#include "atoll/backup/v1/place.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
+#include "backup/ct_backup.h"
+#include "core/ct/backup.h"
+#include "core/ct/effect.h"
+#include "core/ct/volume.h"
+#include "ct/ct.h"
+#include "guest/create.h"
+#include "io/random.h"
+#include "pure/tags.h"
+
+enum { WARNINGS_MAX = 8 };
+
+struct restore_op { /* in the request's arena */
+    struct compute_ct_module *module;
+    struct atl_request *request;
+    struct atl_arena *arena;
+    Atoll__Lxc__V1__CreateRequest create;
+    Atoll__Lxc__V1__TaskSpec *spec;
+    bool replaces;
+    struct atl_error error;
+};
+
+static void fail_request(struct restore_op *op)
+{
+    atl_request_fail(op->request, &op->error, NULL);
+}
+
+static enum atl_code require_privilege(const struct restore_op *op, const char *path, const char *privilege,
+                                       struct atl_error *err)
+{
+    const char *const any[] = {privilege, NULL};
+    return atl_authorizer_require(op->module->compute->authorizer, atl_request_principal(op->request), path,
+                                  any, err);
+}
+
+static const char *guest_path(const struct restore_op *op, uint32_t vmid)
+{
+    return atl_arena_format(op->arena, "/vms/%" PRIu32, vmid);
+}
+
+static const char *storage_path(const struct restore_op *op)
+{
+    return atl_arena_format(op->arena, "/storage/%s",
+                            compute_ct_volume_store(op->create.ostemplate, op->arena));
+}
+
+static void call_storage(struct restore_op *op, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                         void (*fn)(const struct atl_reply *reply, void *user))
+{
+    const struct atl_call_options options = {.deadline = atl_request_remaining(op->request)};
+    (void)atl_bus_call(op->module->compute->bus, rpc, input, &options, fn, op);
+}
+
+/* --- the task --- */
+
+static void on_volume_list(const struct atl_reply *reply, void *user)
+{
+    struct restore_op *op = user;
+    if (reply->code != ATL_OK) {
+        atl_request_fail(op->request, &reply->error, NULL);
+        return;
+    }
+    op->spec->keep = compute_cleanup_keep_list((const void *)reply->output, op->arena, &op->spec->n_keep);
+    if (op->replaces) {
+        compute_ct_start_task(op->module, op->request, "vzrestore", op->spec);
+        return;
+    }
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_ct_doc doc;
+    compute_ct_doc_new(NULL, op->arena, &doc);
+    doc.now->config->hostname = op->create.config->hostname;
+    compute_ct_doc_set_lock(&doc, "create");
+    compute_ct_doc_write(&doc, &text);
+    const struct compute_guest_create_options options = {.compute = op->module->compute,
+                                                         .request = op->request,
+                                                         .kind = &compute_ct_kind,
+                                                         .vmid = op->create.vmid,
+                                                         .pool = op->create.pool,
+                                                         .spec = &op->spec->base,
+                                                         .reserved = &op->spec->reserved};
+    compute_guest_create(&options, &text);
+}
+
+/* --- the configuration --- */
+
+static enum atl_code check_config(struct restore_op *op, const struct compute_ct_doc *doc,
+                                  struct atl_error *err)
+{
+    const struct compute_ct_host_info host_info =
+        compute_ct_read_host_info(op->module, op->create.vmid, op->arena);
+    const struct atl_line *raw = NULL;
+    const size_t raw_count = compute_ct_doc_raw(doc, &raw);
+    struct compute_ct_plan plan;
+    enum atl_code code = ATL_OK;
+    if (!doc->now->config->unprivileged)
+        code = compute_ct_require_host_privilege(op->module, op->request, "unprivileged",
+                                                 "restoring a privileged container", err);
+    if (code == ATL_OK)
+        code = compute_ct_check_create(op->module, op->request, &op->create, err);
+    return code == ATL_OK
+               ? compute_ct_compile(doc->now->config, raw, raw_count, &host_info, op->arena, &plan, err)
+               : code;
+}
+
+static enum atl_code build_config(struct restore_op *op, const char *saved, struct atl_error *err)
+{
+    uint8_t random[COMPUTE_CT_RANDOM];
+    const Atoll__Lxc__V1__CreateRequest given = op->create;
+    const struct compute_ct_restore restore = {.text = saved,
+                                               .request = &given,
+                                               .keeps_raw =
+                                                   require_privilege(op, "/", "Sys.Modify", NULL) == ATL_OK,
+                                               .random = random,
+                                               .mac_prefix = compute_ct_mac_prefix(op->module, op->arena)};
+    struct compute_ct_doc doc;
+    const char **dropped = NULL;
+    if (!atl_random_bytes(random, sizeof random))
+        return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
+    enum atl_code code = compute_ct_restore_doc(&restore, op->arena, &doc, &dropped, err);
+    if (code != ATL_OK)
+        return code;
+    Atoll__Lxc__V1__Config *config = op->create.config = doc.now->config;
+    config->tags = atl_tags_normalize(
+        config->tags, compute_datacenter(op->module->compute, "tag-style", op->arena), op->arena);
+    code = check_config(op, &doc, err);
+    if (code != ATL_OK)
+        return code;
+    op->spec->notice = atl_arena_array(op->arena, char *, WARNINGS_MAX);
+    for (size_t i = 0; i < WARNINGS_MAX && dropped[i] != NULL; i++)
+        op->spec->notice[op->spec->n_notice++] = atl_arena_format(
+            op->arena,
+            "the setting '%.60s' of the backup was left out: it is invalid, or needs Sys.Modify on /",
+            dropped[i]);
+    compute_ct_warn(op->request, config);
+    char *text = compute_ct_backup_config(&doc);
+    op->spec->has_source = true;
+    op->spec->source = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
+    return ATL_OK;
+}
+
+static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *user)
+{
+    struct restore_op *op = user;
+    op->spec = compute_ct_task_spec_new(op->module, op->create.vmid, op->arena);
+    op->spec->create = &op->create;
+    if (build_config(op, contents->config, &op->error) != ATL_OK) {
+        fail_request(op);
+        return;
+    }
+    /* VM.Backup alone does not allow changing the firewall. */
+    if (!op->replaces ||
+        require_privilege(op, guest_path(op, op->create.vmid), "VM.Config.Network", NULL) == ATL_OK)
+        op->spec->firewall = contents->firewall;
+    else if (contents->firewall != NULL)
+        atl_request_warn(op->request, "the firewall rules are not restored without VM.Config.Network");
+    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    list.vmid = op->create.vmid;
+    call_storage(op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, on_volume_list);
+}
+
+/* --- the backup --- */
+
+static enum atl_code check_place(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place,
+                                 struct atl_error *err)
+{
+    const double limit = place->restore_bwlimit;
+    const bool exceeds =
+        limit > 0 && op->create.has_bwlimit && (op->create.bwlimit <= 0 || op->create.bwlimit > limit);
+    enum atl_code code = require_privilege(op, storage_path(op), "Datastore.Allocate", err);
+    if (code != ATL_OK && place->has_vmid && !exceeds)
+        code = require_privilege(op, guest_path(op, place->vmid), "VM.Backup", err);
+    if (code == ATL_OK && (place->kind == NULL || strcmp(place->kind, "lxc") != 0))
+        return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not the backup of a container",
+                        place->volid);
+    return code;
+}
+
+static void on_place(const struct atl_reply *reply, void *user)
+{
+    struct restore_op *op = user;
+    const Atoll__Backup__V1__BackupPlace *place = (const void *)reply->output;
+    enum atl_code code = reply->code == ATL_OK
+                             ? check_place(op, place, &op->error)
+                             : atl_fail(&op->error, reply->code, "ostemplate", "%s", reply->error.text);
+    if (code == ATL_OK)
+        compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
+    else
+        fail_request(op);
+}
+
+static enum atl_code check_source(const struct restore_op *op, struct atl_error *err)
+{
+    const char *source = op->create.ostemplate;
+    if (op->create.password != NULL || op->create.ssh_public_keys != NULL)
+        return atl_fail(err, ATL_E_INVALID, op->create.password != NULL ? "password" : "ssh-public-keys",
+                        "a restore keeps the logins of the backup");
+    if (source[0] == '/')
+        return compute_is_root(op->request)
+                   ? ATL_OK
+                   : atl_fail(err, ATL_E_DENIED, "ostemplate", "only root@pam may restore from a path");
+    if (compute_ct_volume_store(source, op->arena) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "ostemplate",
+                        "'%s' is not a backup such as local:backup/NAME.tar.zst", source);
+    if (require_privilege(op, storage_path(op), "Datastore.Allocate", NULL) == ATL_OK)
+        return ATL_OK;
+    return require_privilege(op, storage_path(op), "Datastore.AllocateSpace", err);
+}
+
+static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
+{
+    const struct compute_agent *compute = op->module->compute;
+    const uint32_t vmid = op->create.vmid;
+    const char *path = guest_path(op, vmid);
+    struct compute_ct_doc doc;
+    op->replaces = compute_guest_file(compute, &compute_ct_kind, vmid) != NULL;
+    if (!op->replaces)
+        return compute_ct_check_allocate(op->module, op->request, &op->create, err);
+    if (!op->create.force)
+        return compute_guest_fail_exists(&compute_ct_kind, compute->options.node, vmid, "vmid", err);
+    enum atl_code code = require_privilege(op, path, "VM.Allocate", NULL) == ATL_OK
+                             ? ATL_OK
+                             : require_privilege(op, path, "VM.Backup", err);
+    if (code == ATL_OK)
+        code = compute_ct_load_doc(op->module, vmid, op->arena, &doc, err);
+    if (code == ATL_OK && op->create.pool != NULL)
+        atl_request_warn(op->request, "pool: an existing container stays in its pool");
+    return code == ATL_OK
+               ? compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(op->module, vmid) != NULL, err)
+               : code;
+}
+
+void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,
+                              const Atoll__Lxc__V1__CreateRequest *create)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct restore_op *op = atl_arena_new(arena, struct restore_op);
+    *op = (struct restore_op){.module = module, .request = request, .arena = arena, .create = *create};
+    if (check_target(op, &op->error) != ATL_OK || check_source(op, &op->error) != ATL_OK) {
+        fail_request(op);
+    } else if (create->ostemplate[0] == '/') {
+        Atoll__Backup__V1__BackupPlace place = pb_backup_backup_place();
+        place.volid = place.path = create->ostemplate;
+        pb_backup_backup_place_set_format(&place, "tar");
+        compute_ct_backup_describe(module->compute, request, &place, on_contents, op);
+    } else {
+        Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
+        locate.volid = create->ostemplate;
+        call_storage(op, &atl_rpc_backup_v1_BackupPlaces_Locate, &locate.base, on_place);
+    }
+}

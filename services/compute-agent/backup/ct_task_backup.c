@@ -1,0 +1,392 @@
+/*
+ * The task that backs up a container. It reads a stopped container directly, and a running one from a storage
+ * snapshot or in two passes (ct/lxc-files/save.c). The journal's step "end-backup" cleans up in every case.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/ioprio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/files.msg.h"
+#include "atoll/lxc/v1/files.msg.h"
+#include "atoll/lxc/v1/helper.msg.h"
+#include "atoll/storage/v1/volume.atl.h"
+#include "backup/ct_backup.h"
+#include "core/ct/backup.h"
+#include "core/ct/slots.h"
+#include "guest/crash.h"
+#include "guest/task_volumes.h"
+#include "io/fs.h"
+#include "tree/txn.h"
+
+enum { SETTLE_S = 1, IONICE_IDLE = 8 };
+
+enum method { READ_STOPPED, READ_AFTER_STOP, READ_SNAPSHOT, READ_TWICE };
+
+struct backup_op {
+    struct compute_ct_task *worker;
+    const Atoll__Backup__V1__GuestBackup *backup;
+    struct compute_ct_transfer transfer;
+    struct compute_archive archive;
+    enum method method;
+    const char *snapshot;
+    bool was_frozen; /* by the user */
+    bool has_paused; /* the hook script has seen the pause */
+    atl_ns frozen_at;
+};
+
+/* --- the plan --- */
+
+static bool is_backed_up(const char *slot, void *user)
+{
+    const struct compute_ct_task *worker = user;
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(worker->doc.now->config, slot);
+    return mp == NULL || mp->backup;
+}
+
+static enum atl_code describe_guest(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    Atoll__Backup__V1__FilesContents *contents = pb_backup_files_contents_new(&worker->arena);
+    struct atl_bus *bus = NULL;
+    struct atl_file file = {0};
+    enum atl_code code = atl_task_bus(worker->task, &bus, err);
+    if (code == ATL_OK)
+        code =
+            atl_store_get_wait(bus, atl_arena_format(&worker->arena, "firewall/%" PRIu32 ".fw", worker->vmid),
+                               &worker->arena, &file, err);
+    if (code == ATL_OK && file.size > 0)
+        contents->firewall = atl_arena_strndup(&worker->arena, file.bytes, file.size);
+    contents->config = compute_ct_backup_config(&worker->doc);
+    op->transfer.job->contents = contents;
+    op->transfer.spec->config = contents->config;
+    op->transfer.spec->firewall = contents->firewall;
+    return code == ATL_E_ABSENT ? ATL_OK : code;
+}
+
+static void apply_options(struct backup_op *op)
+{
+    static const char *const standard[] = {"/tmp/?*", "/var/tmp/?*", "/var/run/?*pid"};
+    const Atoll__Backup__V1__GuestBackup *backup = op->backup;
+    struct atl_arena *arena = &op->worker->arena;
+    Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
+    Atoll__Backup__V1__FilesJob *job = op->transfer.job;
+    spec->pxar = job->place->repository != NULL;
+    spec->exclude = atl_arena_array(arena, char *, backup->n_exclude_path + ATL_COUNT(standard));
+    for (size_t i = 0; i < ATL_COUNT(standard) && (!backup->has_stdexcludes || backup->stdexcludes); i++)
+        spec->exclude[spec->n_exclude++] = atl_arena_strdup(arena, standard[i]);
+    for (size_t i = 0; i < backup->n_exclude_path; i++)
+        spec->exclude[spec->n_exclude++] = backup->exclude_path[i];
+    pb_lxc_files_spec_set_limit_kib_s(spec, backup->bwlimit);
+    pb_lxc_files_spec_set_entries_max(spec, spec->pxar ? backup->entries_max : 0);
+    pb_backup_files_job_set_action(job, "backup");
+    pb_backup_files_job_set_threads(job, backup->threads);
+    pb_backup_files_job_copy_change_detection(
+        job, arena, backup->change_detection != NULL ? backup->change_detection : "metadata");
+    if (backup->has_ionice) /* the programs inherit it; only some schedulers use it */
+        (void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0,
+                      backup->ionice >= IONICE_IDLE ? IOPRIO_CLASS_IDLE << IOPRIO_CLASS_SHIFT
+                                                    : IOPRIO_CLASS_BE << IOPRIO_CLASS_SHIFT | backup->ionice);
+}
+
+static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
+    /* A snapshot that copies the volumes would read everything, and lose the ctimes of a folder's files. */
+    bool takes_snapshot = strcmp(op->backup->mode, "snapshot") == 0 &&
+                          !(spec->pxar && strcmp(op->transfer.job->change_detection, "metadata") == 0);
+    for (size_t i = 0; i < spec->n_volume; i++) {
+        Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        const char *volume = compute_ct_slot_volume(&worker->doc, mount->slot);
+        if (volume == NULL || volume[0] == '/')
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "rootfs is a path of the host, which backups do not include");
+        enum atl_code code =
+            compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
+        if (code != ATL_OK)
+            return code;
+        takes_snapshot = takes_snapshot && info->snapshots != NULL && strcmp(info->snapshots, "copy") == 0;
+        op->transfer.total_bytes += info->used_bytes;
+        if (info->is_base)
+            pb_lxc_mount_set_ro(mount, true);
+        atl_task_log(worker->task, "including %s ('/%s')", mount->slot, spec->volume[i]->path);
+    }
+    for (size_t i = 0; i < spec->n_covered; i++)
+        atl_task_log(worker->task, "excluding the mount point '/%s'", spec->covered[i]);
+    if (!compute_ct_task_is_running(worker, worker->vmid))
+        op->method = READ_STOPPED;
+    else if (strcmp(op->backup->mode, "stop") == 0)
+        op->method = READ_AFTER_STOP;
+    else
+        op->method = takes_snapshot ? READ_SNAPSHOT : READ_TWICE;
+    return ATL_OK;
+}
+
+static enum atl_code plan_backup(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    const Atoll__Backup__V1__BackupPlace *place = NULL;
+    enum atl_code code =
+        compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err);
+    if (code == ATL_OK)
+        code = compute_backup_plan(worker->task, op->backup, "lxc", &worker->arena, &place, err);
+    if (code == ATL_OK)
+        code = compute_ct_files_spec(worker, is_backed_up, worker, &op->transfer.spec, err);
+    if (code != ATL_OK)
+        return code;
+    op->transfer.job = pb_backup_files_job_new(&worker->arena);
+    op->transfer.job->place = atl_arena_copy(&worker->arena, place, sizeof *place);
+    apply_options(op);
+    code = describe_guest(op, err);
+    if (code == ATL_OK)
+        code = choose_method(op, err);
+    if (code == ATL_OK && place->repository == NULL)
+        code = compute_archive_open(worker->task, place->path, &op->archive, err);
+    op->transfer.archive_fd = op->archive.fd;
+    return code;
+}
+
+/* --- pauses --- */
+
+static enum atl_code run_hook(const struct backup_op *op, const char *phase, struct atl_error *err)
+{
+    return op->has_paused ? ATL_OK : compute_backup_run_hook(op->worker->task, op->backup, phase, err);
+}
+
+/* A container may shut itself down at any time; its files then stand still too. */
+static enum atl_code set_frozen(struct compute_ct_task *worker, bool frozen, struct atl_error *err)
+{
+    enum atl_code code = worker->driver->freeze(&worker->host, worker->vmid, frozen, err);
+    if (code == ATL_OK && frozen)
+        code = worker->driver->frozen_wait(&worker->host, worker->vmid, err);
+    return code == ATL_OK || compute_ct_task_is_running(worker, worker->vmid) ? code : ATL_OK;
+}
+
+/* Handles all images, also after an error. Returns the first error. */
+static enum atl_code quiesce_images(struct compute_ct_task *worker, enum compute_ct_quiesce step,
+                                    struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (const struct compute_ct_slot *slot =
+             compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
+         slot->name != NULL; slot++) {
+        if (!is_backed_up(slot->name, worker) || strstr(*slot->volume, "subvol") != NULL)
+            continue;
+        enum atl_code result = worker->driver->quiesce(&worker->host, worker->vmid, slot->name, step,
+                                                       code == ATL_OK ? err : NULL);
+        code = code == ATL_OK ? result : code;
+    }
+    return code;
+}
+
+static enum atl_code pause_container(void *user, bool freeze, struct atl_error *err)
+{
+    struct backup_op *op = user;
+    enum atl_code code = run_hook(op, freeze ? "pre-stop" : "pre-restart", err);
+    if (freeze)
+        op->frozen_at = atl_clock_monotonic();
+    if (code == ATL_OK && (freeze || !op->was_frozen))
+        code = set_frozen(op->worker, freeze, err);
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at_step(op->worker->task, freeze ? "ct-backup-frozen" : "ct-backup-thawed");
+    if (freeze)
+        return ATL_OK;
+    atl_task_log(op->worker->task, "the container was frozen for %" PRId64 " ms",
+                 (atl_clock_monotonic() - op->frozen_at) / ATL_MS);
+    code = run_hook(op, "post-restart", err);
+    op->has_paused = true;
+    return code;
+}
+
+/* --- the methods --- */
+
+static enum atl_code snapshot_volumes(struct compute_ct_task *worker, enum compute_volume_step step,
+                                      const char *name, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    const struct compute_ct_slot *slot = compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
+    for (; code == ATL_OK && slot->name != NULL; slot++)
+        if (is_backed_up(slot->name, worker))
+            code = compute_guest_snapshot_volume(&worker->guest, step, *slot->volume, name, err);
+    return code;
+}
+
+static enum atl_code take_snapshot(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
+    atl_task_log(worker->task, "taking the storage snapshot '%s'", op->snapshot);
+    enum atl_code code = quiesce_images(worker, COMPUTE_CT_SYNC, err);
+    if (code == ATL_OK)
+        code = snapshot_volumes(worker, COMPUTE_VOLUME_DRAFT, op->snapshot, err);
+    if (code == ATL_OK)
+        code = pause_container(op, true, err);
+    if (code == ATL_OK)
+        code = quiesce_images(worker, COMPUTE_CT_HOLD, err);
+    if (code == ATL_OK)
+        code = snapshot_volumes(worker, COMPUTE_VOLUME_SNAPSHOT, op->snapshot, err);
+    compute_crash_at_step(worker->task, "ct-backup-snapshot-taken");
+    if (code == ATL_OK)
+        code = quiesce_images(worker, COMPUTE_CT_RELEASE, err);
+    for (size_t i = 0; i < spec->n_volume; i++) { /* a snapshot of the kind "copy" lies next to its volume */
+        Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
+        mount->source = atl_arena_format(&worker->arena, "%s@%s", mount->source, op->snapshot);
+    }
+    return code == ATL_OK ? pause_container(op, false, err) : code;
+}
+
+/* The scratch file has no name. By default it lies on the root volume's storage, like a snapshot. */
+static enum atl_code open_scratch(struct backup_op *op, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__Mount *root = op->transfer.spec->volume[0]->mount;
+    const char *folder = op->backup->tmpdir;
+    if (folder == NULL && strncmp(root->source, "/dev/", 5) == 0)
+        folder = "/var/tmp";
+    if (folder == NULL)
+        folder = atl_arena_strndup(&op->worker->arena, root->source,
+                                   (size_t)(strrchr(root->source, '/') - root->source));
+    atl_close_ptr(&op->transfer.scratch_fd);
+    op->transfer.scratch_fd = open(folder, O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
+    if (op->transfer.scratch_fd < 0 && errno == EOPNOTSUPP) {
+        char *name = atl_arena_format(&op->worker->arena, "%s/.scratch-XXXXXX", folder);
+        op->transfer.scratch_fd = mkostemp(name, O_CLOEXEC);
+        (void)unlink(name); /* absent after a failure */
+    }
+    if (op->transfer.scratch_fd < 0)
+        return atl_fail(err, ATL_E_IO, "tmpdir", "cannot create a scratch file in '%s': %s", folder,
+                        strerror(errno));
+    return ATL_OK;
+}
+
+static enum atl_code prepare_passes(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    struct compute_ct_run run;
+    if (!worker->driver->running(&worker->host, worker->vmid, &run))
+        return atl_fail(err, ATL_E_STATE, NULL, "the container has stopped; start the backup again");
+    atl_task_log(worker->task, "copying the changed files while the container runs");
+    pb_lxc_files_spec_set_monitor(op->transfer.spec, run.monitor);
+    op->transfer.spec->monitor_folder = compute_ct_folder(&worker->host, worker->vmid, &worker->arena);
+    op->transfer.pause = pause_container;
+    op->transfer.user = op;
+    enum atl_code code = open_scratch(op, err);
+    /* A write sets the ctime when it begins. This short freeze waits for the writes that have begun. */
+    if (code == ATL_OK)
+        code = set_frozen(worker, true, err);
+    return code == ATL_OK && !op->was_frozen ? set_frozen(worker, false, err) : code;
+}
+
+static enum atl_code read_files(struct backup_op *op, struct atl_error *err)
+{
+    pb_lxc_files_spec_set_settled_before(op->transfer.spec, atl_clock_wall_seconds() - SETTLE_S);
+    enum atl_code code = op->method == READ_TWICE ? prepare_passes(op, err) : ATL_OK;
+    return code == ATL_OK ? compute_ct_transfer_wait(op->worker, &op->transfer, err) : code;
+}
+
+static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    const Atoll__Backup__V1__BackupPlace *place = op->transfer.job->place;
+    struct atl_error error = {0};
+    atl_task_log(worker->task, "writing '%s'", place->volid);
+    enum atl_code code = read_files(op, &error);
+    if (code != ATL_OK && op->transfer.may_retry) {
+        atl_task_warn(worker->task, "%s; reading all files", error.text);
+        pb_backup_files_job_set_read_all(op->transfer.job, true);
+        code = read_files(op, &error);
+    }
+    if (code != ATL_OK)
+        return atl_fail(err, code, error.field, "%s", error.text);
+    compute_crash_at_step(worker->task, "ct-backup-written");
+    return place->repository == NULL ? compute_archive_commit(&op->archive, place->path, err) : ATL_OK;
+}
+
+static enum atl_code run_method(struct backup_op *op, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    if (op->method == READ_SNAPSHOT)
+        code = take_snapshot(op, err);
+    if (op->method == READ_AFTER_STOP)
+        code = run_hook(op, "pre-stop", err);
+    if (op->method == READ_AFTER_STOP && code == ATL_OK) {
+        atl_task_log(op->worker->task, "shutting down the container");
+        code = compute_ct_halt_guest(op->worker, false, err);
+    }
+    return code == ATL_OK ? write_backup(op, err) : code;
+}
+
+/* --- the end --- */
+
+enum atl_code compute_ct_step_end_backup(struct compute_ct_task *worker, char *const *words,
+                                         struct atl_error *err)
+{
+    struct atl_error error = {0};
+    const bool has_snapshot = strcmp(words[0], "-") != 0;
+    const bool is_running = compute_ct_task_is_running(worker, worker->vmid);
+    worker->to_the_end = true;
+    if (is_running && has_snapshot && quiesce_images(worker, COMPUTE_CT_RELEASE, &error) != ATL_OK)
+        atl_task_warn(worker->task, "%s", error.text);
+    if (is_running && strcmp(words[1], "thaw") == 0 && set_frozen(worker, false, &error) != ATL_OK)
+        atl_task_warn(worker->task, "%s", error.text);
+    if (!is_running && strcmp(words[1], "start") == 0 && compute_ct_start_guest(worker, &error) != ATL_OK)
+        atl_task_warn(worker->task, "cannot start the container again: %s", error.text);
+    enum atl_code code = has_snapshot ? compute_guest_stop_volume_jobs(&worker->guest, err) : ATL_OK;
+    if (code == ATL_OK && has_snapshot)
+        code = snapshot_volumes(worker, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[0], err);
+    return code == ATL_OK ? compute_ct_journal_write(worker, NULL, NULL, err) : code;
+}
+
+static enum atl_code lock_container(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    const char *afterwards = "keep";
+    op->was_frozen = op->method != READ_STOPPED && compute_ct_is_frozen(&worker->host, worker->vmid);
+    op->snapshot = op->method == READ_SNAPSHOT
+                       ? atl_arena_format(&worker->arena, "vzdump_%" PRId64, atl_clock_wall_seconds())
+                       : "-";
+    if (op->method == READ_AFTER_STOP)
+        afterwards = "start";
+    else if (op->method != READ_STOPPED && !op->was_frozen)
+        afterwards = "thaw";
+    return compute_ct_journal_write(
+        worker, "backup", atl_arena_format(&worker->arena, "end-backup %s %s", op->snapshot, afterwards),
+        err);
+}
+
+/* The backup is complete before the container restarts, so a failure of the hook script is only a warning. */
+static void run_restart_hook(const struct backup_op *op, const char *phase)
+{
+    struct atl_error error = {0};
+    if (op->method == READ_AFTER_STOP && run_hook(op, phase, &error) != ATL_OK)
+        atl_task_warn(op->worker->task, "%s", error.text);
+}
+
+enum atl_code compute_ct_task_backup(struct atl_task *task, const uint8_t *spec, size_t size,
+                                     struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
+    if (code != ATL_OK)
+        return code;
+    struct backup_op op = {
+        .worker = &worker, .backup = worker.spec->backup, .transfer.scratch_fd = -1, .archive.fd = -1};
+    code = plan_backup(&op, err);
+    if (code == ATL_OK)
+        code = lock_container(&op, err);
+    if (code == ATL_OK) {
+        compute_crash_at_step(task, "ct-backup-locked");
+        code = run_method(&op, err);
+        run_restart_hook(&op, "pre-restart");
+        compute_ct_journal_undo(&worker);
+        run_restart_hook(&op, "post-restart");
+    }
+    compute_archive_close(&op.archive);
+    atl_close_ptr(&op.transfer.scratch_fd);
+    return code;
+}

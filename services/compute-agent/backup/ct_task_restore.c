@@ -1,0 +1,187 @@
+/*
+ * Restores a container into new volumes. The container's file changes only when they are complete. For an
+ * existing container, the journal's step "undo-copy" then removes the volumes that the file does not name:
+ * the new ones after a failure, and the old ones after a success.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "atoll/backup/v1/files.msg.h"
+#include "atoll/lxc/v1/files.msg.h"
+#include "atoll/lxc/v1/helper.msg.h"
+#include "backup/ct_backup.h"
+#include "core/ct/backup.h"
+#include "core/ct/mount_map.h"
+#include "core/ct/slots.h"
+#include "core/ct/volume.h"
+#include "core/guest/cleanup.h"
+#include "guest/crash.h"
+#include "io/fs.h"
+#include "tree/txn.h"
+
+static bool is_new_volume(const char *slot, void *config)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, slot);
+    return mp == NULL || compute_ct_volume_kind(mp->volume) == COMPUTE_CT_VOLUME_NEW;
+}
+
+static enum atl_code read_checked(struct compute_ct_task *worker, struct compute_ct_doc *ret_doc,
+                                  struct atl_error *err)
+{
+    const ProtobufCBinaryData *text = &worker->spec->source;
+    return compute_ct_doc_read((const char *)text->data, text->len, &worker->arena, ret_doc, err);
+}
+
+/* The method has checked that the user may exceed the limit of the storage. */
+static uint64_t limit_of(const Atoll__Lxc__V1__CreateRequest *create,
+                         const Atoll__Backup__V1__BackupPlace *place)
+{
+    return compute_ct_bandwidth_limit(create->has_bwlimit ? create->bwlimit : place->restore_bwlimit);
+}
+
+/* A new folder still needs its owner. */
+static void prepare_mount(const Atoll__Lxc__V1__Config *config, const Atoll__Lxc__V1__IdMap *map,
+                          Atoll__Lxc__V1__Mount *mount)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, mount->slot);
+    const char *idmap = mp != NULL ? mp->idmap : config->rootfs->idmap;
+    mount->ro = false;
+    pb_lxc_mount_set_format(mount, !mount->image && strncmp(mount->source, "/dev/", 5) != 0);
+    pb_lxc_mount_set_root_id(mount, compute_ct_mount_root_id(idmap, map));
+}
+
+static enum atl_code unpack_backup(struct compute_ct_task *worker, Atoll__Lxc__V1__FilesSpec *spec,
+                                   struct atl_error *err)
+{
+    const Atoll__Lxc__V1__CreateRequest *create = worker->spec->create;
+    const Atoll__Backup__V1__BackupPlace *place = NULL;
+    enum atl_code code = compute_backup_locate(worker->task, create->ostemplate, &worker->arena, &place, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int fd = place->repository == NULL ? open(place->path, O_RDONLY | O_CLOEXEC) : -1;
+    if (place->repository == NULL && fd < 0)
+        return atl_fail(err, ATL_E_IO, "ostemplate", "cannot read '%s': %s", place->volid, strerror(errno));
+    Atoll__Backup__V1__BackupPlace copy = *place;
+    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    pb_backup_files_job_set_action(&job, "restore");
+    job.place = &copy;
+    spec->restore = true;
+    spec->pxar = place->repository != NULL;
+    pb_lxc_files_spec_set_limit_kib_s(spec, limit_of(create, place));
+    pb_lxc_files_spec_set_ignore_errors(spec, create->ignore_unpack_errors);
+    for (size_t i = 0; i < worker->spec->n_notice; i++)
+        atl_task_warn(worker->task, "%s", worker->spec->notice[i]);
+    for (size_t i = 0; i < spec->n_volume; i++)
+        prepare_mount(worker->doc.now->config, spec->map, spec->volume[i]->mount);
+    atl_task_log(worker->task, "restoring '%s'", place->volid);
+    struct compute_ct_transfer transfer = {
+        .spec = spec, .job = &job, .archive_fd = fd, .total_bytes = place->size};
+    return compute_ct_transfer_wait(worker, &transfer, err);
+}
+
+/* Replaces worker->doc by the restored configuration, and creates and fills its volumes. */
+static enum atl_code fill_volumes(struct compute_ct_task *worker, struct atl_error *err)
+{
+    struct compute_ct_doc checked;
+    Atoll__Lxc__V1__FilesSpec *spec = NULL;
+    enum atl_code code = read_checked(worker, &checked, err);
+    if (code == ATL_OK)
+        code = read_checked(worker, &worker->doc, err);
+    if (code == ATL_OK)
+        code = compute_ct_create_volumes(worker, err);
+    if (code == ATL_OK)
+        code = compute_ct_files_spec(worker, is_new_volume, checked.now->config, &spec, err);
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at_step(worker->task, "ct-restore-allocated");
+    code = unpack_backup(worker, spec, err);
+    compute_crash_at_step(worker->task, "ct-restore-unpacked");
+    return code;
+}
+
+/* Writes the file and the firewall rules at once. */
+static enum atl_code commit_files(struct compute_ct_task *worker, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    struct atl_bus *bus = NULL;
+    const char *firewall = worker->spec->firewall;
+    compute_ct_doc_write(&worker->doc, &text);
+    atl_txn_init(&txn);
+    txn.patient = true;
+    atl_txn_compare(&txn, worker->guest.file.path, worker->guest.file.revision);
+    atl_txn_put(&txn, worker->guest.file.path, text.data, text.length);
+    if (firewall != NULL)
+        atl_txn_put(&txn, atl_arena_format(&worker->arena, "firewall/%" PRIu32 ".fw", worker->vmid), firewall,
+                    strlen(firewall));
+    enum atl_code code = atl_task_bus(worker->task, &bus, err);
+    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &worker->guest.file.revision, err) : code;
+}
+
+enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err)
+{
+    enum atl_code code = fill_volumes(worker, err);
+    if (code != ATL_OK) {
+        struct atl_error error = {0};
+        if (!atl_task_stopped(worker->task) &&
+            compute_guest_remove_leftovers(&worker->guest, true, &error) != ATL_OK)
+            atl_task_warn(worker->task, "%s", error.text); /* the agent retries */
+        return code;
+    }
+    compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);
+    code = commit_files(worker, err);
+    return code == ATL_OK ? compute_ct_finish_create(worker, err) : code;
+}
+
+/* --- over an existing container --- */
+
+enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid, bool running,
+                                       struct atl_error *err)
+{
+    if (running)
+        return atl_fail(err, ATL_E_STATE, "force", "CT %" PRIu32 " is running; stop it before the restore",
+                        vmid);
+    if (doc->now->config->protection)
+        return atl_fail(err, ATL_E_STATE, "force", "can't overwrite CT %" PRIu32 " - protection mode enabled",
+                        vmid);
+    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
+}
+
+/* The step keeps the volumes that had the container's id, but did not belong to its configuration. */
+static const char *build_journal(struct compute_ct_task *worker)
+{
+    size_t count = 0;
+    char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
+    const char *journal = "undo-copy";
+    for (size_t i = 0; i < worker->spec->n_keep; i++)
+        if (!compute_cleanup_keeps(named, count, worker->spec->keep[i]))
+            journal = atl_arena_format(&worker->arena, "%s %s", journal, worker->spec->keep[i]);
+    return journal;
+}
+
+enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
+                                      struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
+    if (code == ATL_OK)
+        code = compute_ct_check_replace(&worker.doc, worker.vmid,
+                                        compute_ct_task_is_running(&worker, worker.vmid), err);
+    if (code != ATL_OK)
+        return code;
+    char *journal = atl_arena_strdup(&worker.arena, build_journal(&worker));
+    code = compute_ct_journal_write(&worker, "disk", journal, err);
+    if (code == ATL_OK)
+        code = fill_volumes(&worker, err);
+    if (code == ATL_OK) {
+        compute_ct_doc_set_lock(&worker.doc, "disk");
+        worker.doc.now->journal = journal;
+        code = commit_files(&worker, err);
+        compute_crash_at_step(task, "ct-restore-committed");
+    }
+    compute_ct_journal_undo(&worker);
+    if (code == ATL_OK && worker.spec->create->lock != NULL && compute_ct_doc_lock(&worker.doc) == NULL)
+        code = compute_ct_journal_write(&worker, worker.spec->create->lock, NULL, err);
+    return code == ATL_OK ? compute_ct_finish_create(&worker, err) : code;
+}

@@ -1,0 +1,126 @@
+/* The configuration of a container in a backup, and after a restore. */
+#include "core/ct/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "core/ct/volume.h"
+
+enum { DEFAULT_GIB = 4 };
+
+char *compute_ct_backup_config(const struct compute_ct_doc *doc)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_ct_doc copy;
+    compute_ct_doc_new(doc->now->config, doc->arena, &copy);
+    copy.sections[0].unknown = doc->sections[0].unknown;
+    copy.sections[0].unknown_count = doc->sections[0].unknown_count;
+    compute_ct_doc_write(&copy, &text);
+    return atl_arena_strdup(doc->arena, text.data != NULL ? text.data : "");
+}
+
+const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot)
+{
+    for (size_t i = 0; strncmp(slot, "mp", 2) == 0 && i < config->n_mp; i++)
+        if (config->mp[i]->index == strtoul(slot + 2, NULL, 10))
+            return config->mp[i]->value;
+    return NULL;
+}
+
+void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_ct_doc *doc)
+{
+    const struct atl_line *raw = NULL;
+    const size_t count = compute_ct_doc_raw(doc, &raw);
+    for (size_t i = 0; map != NULL && i < count; i++) {
+        const char type = raw[i].value[0];
+        if (strcmp(raw[i].key, "lxc.idmap") != 0 || (type != 'u' && type != 'g'))
+            continue;
+        char **lines = type == 'u' ? &map->uid_map : &map->gid_map;
+        *lines = atl_arena_format(doc->arena, "%s%s\n", *lines != NULL ? *lines : "", raw[i].value + 1);
+    }
+}
+
+/* Replaces a volume of the backup by a new one of its size. A folder without a limit has no size. */
+static char *renew_volume(char *volume, const char *size, const char *storage, struct atl_arena *arena)
+{
+    const uint64_t bytes = size != NULL ? compute_ct_size_bytes(size) : 0;
+    if (volume == NULL || volume[0] == '/')
+        return volume;
+    if (bytes == 0)
+        return atl_arena_format(arena, "%s:%d", storage, strstr(volume, "subvol") != NULL ? 0 : DEFAULT_GIB);
+    const uint64_t mib = (bytes - 1) / (1 << 20) + 1;
+    /* The fraction is rounded down; the allocation rounds up to the same MiB. */
+    return atl_arena_format(arena, "%s:%" PRIu64 ".%04" PRIu64, storage, mib / 1024,
+                            mib % 1024 * 10000 / 1024);
+}
+
+static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
+                                    const Atoll__Lxc__V1__CreateRequest *request, struct atl_arena *arena,
+                                    struct atl_error *err)
+{
+    const char *storage = request->storage != NULL ? request->storage : "local";
+    config->n_unused = 0;
+    if (request->config != NULL && request->config->rootfs != NULL) {
+        config->rootfs = NULL;
+        config->n_mp = 0;
+        return ATL_OK;
+    }
+    if (request->config != NULL && request->config->n_mp > 0)
+        return atl_fail(err, ATL_E_INVALID, "rootfs", "give rootfs too if you restore to other mount points");
+    if (config->rootfs != NULL)
+        config->rootfs->volume = renew_volume(config->rootfs->volume, config->rootfs->size, storage, arena);
+    for (size_t i = 0; i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL)
+            mp->volume = renew_volume(mp->volume, mp->size, storage, arena);
+    }
+    return ATL_OK;
+}
+
+static const char **copy_raw_lines(const struct atl_section *from, bool keeps_raw, struct compute_ct_doc *doc)
+{
+    const char **dropped = atl_arena_array(doc->arena, const char *, from->unknown_count + 1);
+    struct atl_section *to = &doc->sections[0];
+    size_t count = 0;
+    to->unknown = atl_arena_array(doc->arena, struct atl_line, from->unknown_count + 1);
+    for (size_t i = 0; i < from->unknown_count; i++) {
+        if (keeps_raw && strncmp(from->unknown[i].key, "lxc.", 4) == 0)
+            to->unknown[to->unknown_count++] = from->unknown[i];
+        else
+            dropped[count++] = from->unknown[i].key;
+    }
+    return dropped;
+}
+
+enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, struct atl_arena *arena,
+                                     struct compute_ct_doc *ret_doc, const char ***ret_dropped,
+                                     struct atl_error *err)
+{
+    const Atoll__Lxc__V1__CreateRequest *request = restore->request;
+    struct compute_ct_doc saved;
+    enum atl_code code = compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, err);
+    if (code == ATL_OK)
+        code = choose_volumes(saved.now->config, request, arena, err);
+    if (code != ATL_OK)
+        return code;
+    Atoll__Lxc__V1__Config *config = saved.now->config;
+    for (size_t i = 0; request->unique && i < config->n_net; i++)
+        if (config->net[i]->value != NULL)
+            config->net[i]->value->hwaddr = NULL;
+    if (request->config != NULL)
+        atl_message_merge(&atl_msg_lxc_v1_Config, &config->base, &request->config->base, arena);
+    if (config->rootfs == NULL || config->rootfs->volume == NULL ||
+        compute_ct_volume_kind(config->rootfs->volume) != COMPUTE_CT_VOLUME_NEW)
+        return atl_fail(err, ATL_E_INVALID, "rootfs",
+                        "a restored container needs a new root volume, such as local:8");
+    compute_ct_fill_macs(config, NULL, restore->random, restore->mac_prefix, arena);
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    code = atl_validate(&atl_msg_lxc_v1_Config, &config->base, errors);
+    if (code != ATL_OK)
+        return atl_fail(err, code, errors->items[0].field, "%s in the backup: %s; give another value",
+                        errors->items[0].field, errors->items[0].text);
+    compute_ct_doc_new(config, arena, ret_doc);
+    *ret_dropped = copy_raw_lines(&saved.sections[0], restore->keeps_raw, ret_doc);
+    return ATL_OK;
+}

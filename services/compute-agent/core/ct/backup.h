@@ -1,0 +1,34 @@
+/* The configuration of a container in a backup, and after a restore. Pure. */
+#ifndef COMPUTE_CORE_CT_BACKUP_H
+#define COMPUTE_CORE_CT_BACKUP_H
+
+#include "atoll/lxc/v1/helper.pb-c.h"
+#include "core/ct/doc.h"
+
+/* Returns the current settings without lock, snapshots and pending changes, in the document's arena. */
+char *compute_ct_backup_config(const struct compute_ct_doc *doc);
+
+/* Returns the mount point in a slot such as "mp0"; NULL for "rootfs". */
+const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot);
+
+/* Adds all ranges of the raw lxc.idmap lines to a map from compute_ct_map_build(), which may be NULL. */
+void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_ct_doc *doc);
+
+struct compute_ct_restore {
+    const char *text; /* the configuration in the backup; not trusted */
+    const Atoll__Lxc__V1__CreateRequest *request;
+    bool keeps_raw;        /* the caller may set raw lxc.* keys */
+    const uint8_t *random; /* COMPUTE_CT_RANDOM bytes */
+    const char *mac_prefix;
+};
+
+/*
+ * Builds the file of a restored container. Its volumes are STORAGE:SIZE, host paths, or those of the request.
+ * The caller must check it like the settings of a creation. ret_dropped: the keys of the lines that were left
+ * out, NULL-terminated. Errors: ATL_E_INVALID and ATL_E_UNIMPLEMENTED, with the setting.
+ */
+ATL_MUST_CHECK enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore,
+                                                    struct atl_arena *arena, struct compute_ct_doc *ret_doc,
+                                                    const char ***ret_dropped, struct atl_error *err);
+
+#endif

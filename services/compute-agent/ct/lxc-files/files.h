@@ -1,0 +1,106 @@
+/* Shared functions of atoll-lxc-files. Except for the mounts, all of them run inside the sandbox. */
+#ifndef COMPUTE_CT_LXC_FILES_FILES_H
+#define COMPUTE_CT_LXC_FILES_FILES_H
+
+#include <sys/stat.h>
+
+#include "atoll/lxc/v1/files.pb-c.h"
+#include "backup/file_stream.h"
+#include "backup/format/tar.h"
+#include "backup/tar_reader.h"
+#include "ct/helper/helper.h"
+
+/* Descriptors inside the sandbox. */
+enum { COMPUTE_CT_CONTROL_FD = 0, COMPUTE_CT_STREAM_FD = 1, COMPUTE_CT_SCRATCH_FD = 4 };
+
+/* --- volumes.c --- */
+
+/* Mounts the volumes at FOLDER/SLOT: for a backup read-only, for a restore also at their paths in rootfs. */
+ATL_MUST_CHECK enum atl_code compute_ct_files_mount(const Atoll__Lxc__V1__FilesSpec *spec,
+                                                    struct atl_error *err);
+
+/* --- control.c: messages to the worker. The process exits when the worker has closed its end. --- */
+
+ATL_PRINTF(1, 2) void compute_ct_control_send(const char *format, ...);
+void compute_ct_control_wait(void); /* for the worker's answer */
+
+/* Counts the bytes of one pass over the files. */
+struct compute_ct_meter {
+    const char *label; /* "copying" */
+    uint64_t limit_kib_s;
+    uint64_t done_bytes;  /* including reused files */
+    uint64_t moved_bytes; /* read or written */
+    atl_ns started_at;
+    atl_ns reported_at;
+};
+/* Reports the progress, and waits until the bytes are within the limit. */
+void compute_ct_meter_add(struct compute_ct_meter *meter, size_t moved_bytes);
+
+/* --- exclude.c --- */
+
+/* A pattern, in a list that begins with the pattern that has the last word. */
+struct compute_ct_exclude;
+/* Returns the list with one more pattern at its front. folder: the path that the pattern is relative to. */
+const struct compute_ct_exclude *compute_ct_exclude_add(const struct compute_ct_exclude *list,
+                                                        const char *folder, const char *pattern,
+                                                        struct atl_arena *arena);
+bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder);
+
+/* --- walk.c --- */
+
+struct compute_ct_walk {
+    const Atoll__Lxc__V1__FilesSpec *spec;
+    /* The files are changing. Skips what cannot be read, and visits only regular files, without attributes.
+     */
+    bool is_draft;
+    /* name: the entry in the working folder. A file has its stamp if its ctime has settled. */
+    enum atl_code (*visit)(const struct atl_pxar_entry *entry, const char *name, void *user,
+                           struct atl_error *err);
+    void *user;
+};
+/* Visits the entries of all volumes in the order of an archive. Follows no link. */
+ATL_MUST_CHECK enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err);
+/* Converts errno to ATL_E_IO. */
+enum atl_code compute_ct_fail_read(const char *path, struct atl_error *err);
+
+/* --- output.c --- */
+
+enum { COMPUTE_CT_COPY_BYTES = 1 << 20 };
+
+/* The bytes of a file: `size` bytes at `start` of a descriptor. */
+struct compute_ct_content {
+    int fd;
+    uint64_t start;
+    uint64_t size;
+};
+/* Returns the first range without holes at or after `offset`; its size is 0 if there is none. */
+struct atl_tar_extent compute_ct_find_extent(const struct compute_ct_content *content, uint64_t offset);
+
+struct compute_ct_output {
+    struct atl_file_stream *stream;
+    struct atl_pxar_writer *pxar; /* NULL: tar */
+    struct compute_ct_meter meter;
+    uint8_t *buffer; /* COMPUTE_CT_COPY_BYTES */
+};
+#define COMPUTE_CT_OUTPUT_AT_EXIT ATL_CLEANUP(compute_ct_output_done)
+ATL_MUST_CHECK enum atl_code compute_ct_output_init(struct compute_ct_output *output,
+                                                    const Atoll__Lxc__V1__FilesSpec *spec,
+                                                    struct atl_error *err);
+void compute_ct_output_done(struct compute_ct_output *output);
+/* content: empty unless the entry is a file that is not a reference. */
+ATL_MUST_CHECK enum atl_code compute_ct_output_add(struct compute_ct_output *output,
+                                                   const struct atl_pxar_entry *entry,
+                                                   const struct compute_ct_content *content,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_output_finish(struct compute_ct_output *output,
+                                                      struct atl_error *err);
+
+/* --- save.c and restore.c --- */
+
+ATL_MUST_CHECK enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
+                                                      const struct atl_tar_options *names,
+                                                      struct atl_error *err);
+
+#endif

@@ -1,0 +1,98 @@
+/* Writes the files of the stream to the new volumes, which are mounted at the root. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/extract.h"
+#include "ct/lxc-files/files.h"
+#include "io/fs.h"
+
+enum { REPORTS_MAX = 20 };
+
+struct restore_op {
+    struct compute_ct_meter meter;
+    uint64_t skipped;
+};
+
+static void on_skipped(const char *reason, void *user)
+{
+    struct restore_op *op = user;
+    if (op->skipped++ < REPORTS_MAX)
+        compute_ct_control_send("log %s", reason);
+}
+
+static void on_progress(size_t size, void *user)
+{
+    compute_ct_meter_add(&((struct restore_op *)user)->meter, size);
+}
+
+static enum atl_code extract_member(struct atl_extractor *extractor, struct atl_tar_reader *reader,
+                                    const struct atl_pxar_entry *entry, struct atl_error *err)
+{
+    struct atl_tar_block block = {0};
+    enum atl_code code = atl_extractor_begin(extractor, entry, err);
+    while (code == ATL_OK && entry->size > 0) {
+        code = atl_tar_read(reader, &block, err);
+        if (code != ATL_OK || block.bytes == NULL)
+            break;
+        code = atl_extractor_write(extractor, block.offset, block.bytes, block.size, err);
+    }
+    return code == ATL_OK ? atl_extractor_end(extractor, entry, err) : code;
+}
+
+static enum atl_code extract_tar(int root, const struct atl_extract_options *options,
+                                 const struct atl_tar_options *names, struct atl_error *err)
+{
+    ATL_TAR_READER_AT_EXIT struct atl_tar_reader *reader = atl_tar_reader_new(COMPUTE_CT_STREAM_FD, names);
+    ATL_EXTRACTOR_AT_EXIT struct atl_extractor *extractor = atl_extractor_new(root, options);
+    const struct atl_pxar_entry *entry = NULL;
+    enum atl_code code = ATL_OK;
+    while (code == ATL_OK && (code = atl_tar_next(reader, &entry, err)) == ATL_OK && entry != NULL)
+        if (strcmp(entry->path, ATL_TAR_CONFIG) != 0 && strcmp(entry->path, ATL_TAR_FIREWALL) != 0)
+            code = extract_member(extractor, reader, entry, err);
+    return code == ATL_OK ? atl_extractor_finish(extractor, err) : code;
+}
+
+static enum atl_code extract_pxar(int root, const struct atl_extract_options *options, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT struct atl_file_stream *stream = atl_file_stream_new(COMPUTE_CT_STREAM_FD);
+    const struct atl_pxar_source source = atl_file_stream_source(stream);
+    ATL_PXAR_READER_AT_EXIT struct atl_pxar_reader *reader = atl_pxar_reader_new(&source, NULL);
+    return atl_pxar_extract(reader, root, options, err);
+}
+
+static enum atl_code sync_volumes(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err)
+{
+    for (size_t i = 0; i < spec->n_volume; i++) {
+        ATL_FREE_AT_EXIT char *path = atl_format("/%s", spec->volume[i]->path);
+        ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0 || syncfs(fd) != 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot sync %s: %s", spec->volume[i]->mount->slot,
+                            strerror(errno));
+    }
+    return ATL_OK;
+}
+
+enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
+                                       const struct atl_tar_options *names, struct atl_error *err)
+{
+    struct restore_op op = {.meter = {.label = "restoring", .limit_kib_s = spec->limit_kib_s}};
+    const struct atl_extract_options options = {.ignore_errors = spec->ignore_errors,
+                                                .on_skipped = on_skipped,
+                                                .on_progress = on_progress,
+                                                .user = &op};
+    ATL_CLOSE_AT_EXIT int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum atl_code code =
+        spec->pxar ? extract_pxar(root, &options, err) : extract_tar(root, &options, names, err);
+    if (code != ATL_OK)
+        return code;
+    char rest[4096];
+    while (atl_read_all(COMPUTE_CT_STREAM_FD, rest, sizeof rest) > 0) {
+        /* The decompressor verifies its checksum at the end. */
+    }
+    if (op.skipped > 0)
+        compute_ct_control_send("warn %" PRIu64 " files or attributes could not be restored", op.skipped);
+    compute_ct_control_send("log restored %" PRIu64 " bytes", op.meter.moved_bytes);
+    return sync_volumes(spec, err);
+}

@@ -1,0 +1,316 @@
+/* Walks through the volumes of a container as one tree. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "ct/lxc-files/files.h"
+#include "io/fs.h"
+
+enum { EXCLUDE_FILE_MAX = 1 << 20, NAMES_DEFAULT = 1 << 20 };
+
+struct walker {
+    const struct compute_ct_walk *walk;
+    const Atoll__Lxc__V1__FilesSpec *spec;
+    const struct compute_ct_exclude *excludes; /* of the backup */
+    size_t name_count;                         /* of all open folders */
+    struct atl_key_table links;                /* inode -> index in link_paths */
+    char **link_paths;
+    size_t link_capacity;
+    struct atl_arena arena;
+    struct atl_arena entry_arena;
+    char names[XATTR_LIST_MAX];
+    char value[XATTR_SIZE_MAX];
+};
+
+struct folder {
+    int fd; /* -1: it does not exist, but a volume is mounted below it */
+    const char *path;
+    size_t volume;
+    const struct compute_ct_exclude *excludes; /* of .pxarexclude files */
+    char **names;
+    size_t count;
+    size_t capacity;
+};
+
+enum atl_code compute_ct_fail_read(const char *path, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_IO, NULL, "cannot read '/%.200s': %s", path, strerror(errno));
+}
+
+static enum atl_code fail_entry(const struct walker *walker, const char *path, struct atl_error *err)
+{
+    return walker->walk->is_draft ? ATL_OK : compute_ct_fail_read(path, err);
+}
+
+/* --- entries --- */
+
+static bool read_xattrs(struct walker *walker, const char *name, struct atl_pxar_entry *entry)
+{
+    struct atl_arena *arena = &walker->entry_arena;
+    struct atl_pxar_xattr *xattrs = NULL;
+    size_t capacity = 0;
+    const ssize_t length = llistxattr(name, walker->names, sizeof walker->names);
+    for (const char *key = walker->names; key < walker->names + (length > 0 ? length : 0);
+         key += strlen(key) + 1) {
+        if (strcmp(key, "security.selinux") == 0) /* belongs to the host */
+            continue;
+        const ssize_t size = lgetxattr(name, key, walker->value, sizeof walker->value);
+        if (size < 0 && (errno == ENODATA || errno == EOVERFLOW)) /* the container cannot read it either */
+            continue;
+        if (size < 0)
+            return false;
+        xattrs = atl_arena_grow(arena, xattrs, entry->xattr_count, &capacity, sizeof *xattrs);
+        xattrs[entry->xattr_count++] =
+            (struct atl_pxar_xattr){key, atl_arena_copy(arena, walker->value, (size_t)size), (size_t)size};
+    }
+    entry->xattrs = xattrs;
+    return length >= 0 || errno == EOPNOTSUPP;
+}
+
+/* Users can set the mtime, and a rename can put another file at a path. Nobody can set the ctime. */
+static struct atl_key stamp_of(const struct walker *walker, const char *path, const struct stat *info)
+{
+    if (info->st_ctim.tv_sec >= walker->spec->settled_before)
+        return (struct atl_key){0};
+    ATL_FREE_AT_EXIT char *text =
+        atl_format("%ju %jd %jd.%ld %jd.%ld %s", (uintmax_t)info->st_ino, (intmax_t)info->st_size,
+                   (intmax_t)info->st_ctim.tv_sec, info->st_ctim.tv_nsec, (intmax_t)info->st_mtim.tv_sec,
+                   info->st_mtim.tv_nsec, path);
+    return atl_key_of(text, strlen(text));
+}
+
+/* Returns the earlier path of a file with several links, or NULL. */
+static const char *find_link(struct walker *walker, size_t volume, const char *path, const struct stat *info)
+{
+    const uint64_t inode[] = {volume, info->st_dev, info->st_ino};
+    const struct atl_key key = atl_key_of(inode, sizeof inode);
+    uint64_t index = walker->links.count;
+    if (atl_key_table_get(&walker->links, key, &index))
+        return walker->link_paths[index];
+    walker->link_paths =
+        atl_arena_grow(&walker->arena, walker->link_paths, index, &walker->link_capacity, sizeof(char *));
+    walker->link_paths[index] = atl_arena_strdup(&walker->arena, path);
+    atl_key_table_put(&walker->links, key, index);
+    return NULL;
+}
+
+/* name: the entry in the working folder. */
+static enum atl_code visit_entry(struct walker *walker, size_t volume, const char *path, const char *name,
+                                 const struct stat *info, struct atl_error *err)
+{
+    const struct compute_ct_walk *walk = walker->walk;
+    struct atl_pxar_entry entry = {.path = path,
+                                   .kind = (enum atl_pxar_kind)((info->st_mode & S_IFMT) >> 12),
+                                   .mode = info->st_mode & 07777,
+                                   .uid = info->st_uid,
+                                   .gid = info->st_gid,
+                                   .mtime_s = info->st_mtim.tv_sec,
+                                   .mtime_ns = (uint32_t)info->st_mtim.tv_nsec,
+                                   .major = major(info->st_rdev),
+                                   .minor = minor(info->st_rdev)};
+    atl_arena_reset(&walker->entry_arena);
+    if (entry.kind == ATL_PXAR_FILE && info->st_nlink > 1)
+        entry.link = find_link(walker, volume, path, info);
+    if (entry.link != NULL)
+        entry.kind = ATL_PXAR_HARDLINK;
+    if (entry.kind == ATL_PXAR_FILE) {
+        entry.size = (uint64_t)info->st_size;
+        entry.stamp = stamp_of(walker, path, info);
+    }
+    if (walk->is_draft)
+        return entry.kind == ATL_PXAR_FILE ? walk->visit(&entry, name, walk->user, err) : ATL_OK;
+    if (entry.kind == ATL_PXAR_SYMLINK) {
+        char *link = atl_arena_alloc(&walker->entry_arena, PATH_MAX + 1);
+        if (readlink(name, link, PATH_MAX) <= 0)
+            return compute_ct_fail_read(path, err);
+        entry.link = link;
+    }
+    if (entry.kind != ATL_PXAR_HARDLINK && name != NULL && !read_xattrs(walker, name, &entry))
+        return compute_ct_fail_read(path, err);
+    return walk->visit(&entry, name, walk->user, err);
+}
+
+/* --- folders --- */
+
+/* Returns the rest of a path that lies below a folder, or NULL. */
+static const char *path_below(const char *path, const char *folder)
+{
+    const size_t length = strlen(folder);
+    if (length == 0)
+        return path[0] != '\0' ? path : NULL;
+    return strncmp(path, folder, length) == 0 && path[length] == '/' ? path + length + 1 : NULL;
+}
+
+static void add_name(struct folder *folder, const char *name, size_t length, struct atl_arena *arena)
+{
+    folder->names = atl_arena_grow(arena, folder->names, folder->count, &folder->capacity, sizeof(char *));
+    folder->names[folder->count++] = atl_arena_strndup(arena, name, length);
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    return strcmp(*(char *const *)left, *(char *const *)right);
+}
+
+static bool is_covered(const struct walker *walker, const char *path)
+{
+    for (size_t i = 0; i < walker->spec->n_covered; i++)
+        if (strcmp(walker->spec->covered[i], path) == 0)
+            return true;
+    return false;
+}
+
+static size_t names_max(const struct walker *walker)
+{
+    return walker->spec->entries_max > 0 ? walker->spec->entries_max
+           : walker->spec->pxar          ? NAMES_DEFAULT
+                                         : SIZE_MAX;
+}
+
+/* Stops after one name more than the limit allows. */
+static bool read_names(const struct walker *walker, struct folder *folder, struct atl_arena *arena)
+{
+    const bool is_top = strcmp(walker->spec->volume[folder->volume]->path, folder->path) == 0;
+    DIR *stream = opendir(".");
+    if (stream == NULL)
+        return false;
+    const struct dirent *item = NULL;
+    for (errno = 0;
+         walker->name_count + folder->count <= names_max(walker) && (item = readdir(stream)) != NULL;
+         errno = 0) {
+        const char *name = item->d_name;
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !(is_top && strcmp(name, "lost+found") == 0))
+            add_name(folder, name, strlen(name), arena);
+    }
+    const int why = errno;
+    (void)closedir(stream); /* read-only */
+    errno = why;
+    return why == 0;
+}
+
+static void read_excludes(struct folder *folder, struct atl_arena *arena)
+{
+    static const struct atl_fs_read_options options = {.open_flags = O_NOFOLLOW | O_NONBLOCK};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    char *rest = NULL;
+    if (atl_fs_read(".pxarexclude", EXCLUDE_FILE_MAX, &options, &text, NULL) != ATL_OK)
+        return;
+    for (const char *line = strtok_r(text.data, "\r\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\r\n", &rest))
+        if (line[0] != '#')
+            folder->excludes = compute_ct_exclude_add(folder->excludes, folder->path, line, arena);
+}
+
+static enum atl_code walk_child(struct walker *walker, const struct folder *parent, const char *name,
+                                struct atl_error *err);
+
+static enum atl_code walk_names(struct walker *walker, struct folder *folder, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (folder->fd >= 0 && !is_covered(walker, folder->path) && !read_names(walker, folder, &arena))
+        return fail_entry(walker, folder->path, err);
+    if (folder->count > 0 && walker->spec->pxar)
+        read_excludes(folder, &arena);
+    for (size_t i = 0; i < walker->spec->n_volume; i++) {
+        const char *rest = path_below(walker->spec->volume[i]->path, folder->path);
+        if (rest != NULL)
+            add_name(folder, rest, strcspn(rest, "/"), &arena);
+    }
+    if (folder->count == 0)
+        return ATL_OK;
+    if (walker->name_count + folder->count > names_max(walker))
+        return atl_fail(err, ATL_E_LIMIT, NULL,
+                        "'/%.200s' and its parents hold more than %zu entries; raise pbs-entries-max",
+                        folder->path, names_max(walker));
+    qsort(folder->names, folder->count, sizeof(char *), compare_names);
+    enum atl_code code = ATL_OK;
+    walker->name_count += folder->count;
+    for (size_t i = 0; code == ATL_OK && i < folder->count; i++)
+        if (i == 0 || strcmp(folder->names[i - 1], folder->names[i]) != 0)
+            code = walk_child(walker, folder, folder->names[i], err);
+    walker->name_count -= folder->count;
+    return code;
+}
+
+/* name: the folder in the working folder; NULL: it does not exist. */
+static enum atl_code walk_folder(struct walker *walker, struct folder *folder, const char *name,
+                                 struct atl_error *err)
+{
+    struct stat info = {.st_mode = S_IFDIR | 0755};
+    ATL_CLOSE_AT_EXIT int fd =
+        name != NULL ? open(name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    if (name != NULL && (fd < 0 || fstat(fd, &info) != 0 || fchdir(fd) != 0))
+        return fail_entry(walker, folder->path, err);
+    if (atl_pxar_path_depth(folder->path) >= ATL_PXAR_DEPTH_MAX - 1)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the folders in '/%.200s' are nested too deeply",
+                        folder->path);
+    folder->fd = fd;
+    enum atl_code code = visit_entry(walker, folder->volume, folder->path, fd >= 0 ? "." : NULL, &info, err);
+    return code == ATL_OK ? walk_names(walker, folder, err) : code;
+}
+
+static bool is_excluded(const struct walker *walker, const struct folder *entry, bool is_folder)
+{
+    const char *path = entry->path;
+    if (!walker->spec->pxar && (strcmp(path, ATL_TAR_CONFIG) == 0 || strcmp(path, ATL_TAR_FIREWALL) == 0))
+        return true;
+    return compute_ct_is_excluded(walker->excludes, path, is_folder) ||
+           compute_ct_is_excluded(entry->excludes, path, is_folder);
+}
+
+static enum atl_code walk_volume(struct walker *walker, struct folder *top, size_t volume,
+                                 struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *name = atl_format("/%s", walker->spec->volume[volume]->mount->slot);
+    top->volume = volume;
+    return volume > 0 && is_excluded(walker, top, true) ? ATL_OK : walk_folder(walker, top, name, err);
+}
+
+static enum atl_code walk_child(struct walker *walker, const struct folder *parent, const char *name,
+                                struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path =
+        atl_format("%s%s%s", parent->path, parent->path[0] != '\0' ? "/" : "", name);
+    struct folder child = {.path = path, .volume = parent->volume, .excludes = parent->excludes};
+    struct stat info = {0};
+    bool leads_to_volume = false;
+    for (size_t i = 0; i < walker->spec->n_volume; i++) {
+        if (strcmp(walker->spec->volume[i]->path, path) == 0)
+            return walk_volume(walker, &child, i, err);
+        leads_to_volume = leads_to_volume || path_below(walker->spec->volume[i]->path, path) != NULL;
+    }
+    const bool exists = parent->fd >= 0 && fchdir(parent->fd) == 0 && lstat(name, &info) == 0;
+    if (!exists && (!leads_to_volume || (parent->fd >= 0 && errno != ENOENT)))
+        return fail_entry(walker, path, err);
+    const bool is_folder = !exists || S_ISDIR(info.st_mode);
+    if (is_excluded(walker, &child, is_folder))
+        return ATL_OK;
+    if (is_folder)
+        return walk_folder(walker, &child, exists ? name : NULL, err);
+    if (leads_to_volume)
+        return atl_fail(err, ATL_E_STATE, NULL, "a mount point lies below '/%.200s', which is not a folder",
+                        path);
+    return visit_entry(walker, parent->volume, path, name, &info, err);
+}
+
+enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT struct walker *walker = atl_new0(struct walker);
+    struct folder root = {.path = ""};
+    walker->walk = walk;
+    walker->spec = walk->spec;
+    for (size_t i = 0; i < walk->spec->n_exclude; i++)
+        walker->excludes =
+            compute_ct_exclude_add(walker->excludes, "", walk->spec->exclude[i], &walker->arena);
+    enum atl_code code = walk_volume(walker, &root, 0, err);
+    atl_key_table_done(&walker->links);
+    atl_arena_done(&walker->arena);
+    atl_arena_done(&walker->entry_arena);
+    return code;
+}

@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""Backups and restores of a running container, compared with GNU tar and zstd on the same files.
+
+usage: bench_ct_backup.py BUILD-DIR [FILES]     needs root; uses private namespaces and folders
+
+Each file has 32 KiB of random bytes. The backup server is the slow stand-in of tests/formats, so only the backup of the
+unchanged container is measured against it."""
+import os
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import support_path  # noqa: F401
+from support.commands import sh
+from support.ct_node import NODE, CtNode
+from support.namespaces import isolate
+from support.paths import TOP
+from measure import block_sigterm, exit_on_sigterm, missed, report
+
+LXC = f"/nodes/{NODE}/lxc"
+UNCHANGED_BUDGET_S = 2
+
+
+def run_task(node: CtNode, verb: str, path: str, **params: Any) -> tuple[float, str]:
+    """Returns the seconds and the log of a task."""
+    began = time.monotonic()
+    upid = node.api(verb, path, **params)
+    status = node.task(upid, 3600)
+    seconds = time.monotonic() - began
+    if status != "OK" and not status.startswith("WARNINGS"):
+        raise AssertionError(node.task_log(upid))
+    return seconds, node.task_log(upid)
+
+
+def time_script(node: CtNode, script: str) -> float:
+    began = time.monotonic()
+    sh(script, node.top)
+    return time.monotonic() - began
+
+
+def measure_archives(node: CtNode, root: Path) -> None:
+    seconds, _ = run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="local", compress="zstd")
+    report("backup of a running container to .tar.zst", seconds, "s")
+    report("tar | zstd", time_script(node, f"tar -C {root} -c . | zstd -q > own.tar.zst; sync own.tar.zst"), "s")
+    (archive,) = Path(node.top, "local/dump").glob("*.tar.zst")
+    seconds, _ = run_task(node, "create", LXC, vmid=102, restore=1, ostemplate="local:backup/" + archive.name)
+    report("restore", seconds, "s")
+    report("zstd -d | tar -x", time_script(node, "mkdir own; zstd -dc own.tar.zst | tar -C own -x; sync -f own"), "s")
+
+
+def measure_increments(node: CtNode) -> None:
+    command = [sys.executable, "-B", f"{TOP}/tests/formats/pbswire.py", "serve", f"{node.top}/server", "18007"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            assert server.stdout is not None
+            node.api("create", "/storage", storage="remote", type="pbs", server="127.0.0.1", port=18007, datastore="test",
+                     username="test@pbs", password="secret", fingerprint=server.stdout.readline().split()[-1])
+            time.sleep(2)  # a backup does not rely on newer ctimes
+            run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="remote")
+            time.sleep(1)  # the next backup needs another name
+            seconds, log = run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="remote")
+        finally:
+            server.kill()
+    report("incremental backup of the unchanged container", seconds, "s", UNCHANGED_BUDGET_S)
+    report("its pause", int(re.findall(r"frozen for (\d+) ms", log)[0]), "ms")
+
+
+def measure(node: CtNode, files: int) -> None:
+    node.up()
+    node.spawn("backup-agent")
+    sh("mkdir -p local/template/cache; cp busybox.tar.zst local/template/cache; chown -R atoll-storage: local", node.top)
+    node.api("create", "/storage", storage="local", type="dir", path=f"{node.top}/local", content="rootdir,vztmpl,backup")
+    run_task(node, "create", LXC, vmid=101, ostemplate="local:vztmpl/busybox.tar.zst", rootfs="local:0")
+    root = Path(node.top, "local/images/101/subvol-101-disk-0.subvol")
+    for index in range(files):
+        path = root / "var" / str(index // 100) / str(index)
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(os.urandom(32 << 10))
+    sh(f"chown -R 100000:100000 {root}/var; sync -f {root}")
+    run_task(node, "create", f"{LXC}/101/status/start")
+    try:
+        measure_archives(node, root)
+        measure_increments(node)
+    finally:
+        block_sigterm()
+        run_task(node, "create", f"{LXC}/101/status/stop")
+
+
+def main() -> int:
+    exit_on_sigterm()
+    node = CtNode()
+    try:
+        measure(node, int(sys.argv[2]) if len(sys.argv) > 2 else 20000)
+    finally:
+        block_sigterm()
+        node.down()
+    return 1 if missed else 0
+
+
+if __name__ == "__main__":
+    isolate("--net")
+    sys.exit(main())

@@ -1,0 +1,489 @@
+#!/usr/bin/python3
+"""Backups and restores of containers, with liblxc, GNU tar and the independent server of tests/formats.
+
+Needs root. The test uses private folders and namespaces."""
+import glob
+import hashlib
+import os
+import re
+import signal
+import socket
+import stat
+import struct
+import subprocess
+import sys
+import time
+import unittest
+import urllib.parse
+from pathlib import Path
+from typing import Any, Callable, cast
+
+import support_path  # noqa: F401
+from support.commands import sh
+from support.ct_node import NODE, CtNode, read
+from support.deploy import certs
+from support.namespaces import isolate
+from support.paths import TOP
+from support.rest import ApiError, Rest
+from support.wait import wait_for, wait_for_api
+
+LXC = f"/nodes/{NODE}/lxc"
+TASKS = f"/nodes/{NODE}/tasks"
+SHIFT = 100000
+TREES = ("data", "mnt/deep/extra")
+GNU_TAR = "tar --numeric-owner --acls --xattrs --xattrs-include='user.*' --xattrs-include=security.capability --sparse"
+node = cast(CtNode, None)  # setUpModule() sets these
+rest = cast(Rest, None)
+top = Path()
+
+
+def client(user: str, *acl: tuple[str, str]) -> Rest:
+    """Returns a client with the token of a new user who has these (path, role) entries."""
+    node.api("create", "/access/users", userid=user)
+    for path, role in acl:
+        node.api("set", "/access/acl", path=path, roles=role, users=user)
+    value = node.api("create", f"/access/users/{user}/token/test", privsep=0)["value"]
+    return Rest("https://127.0.0.1:8006", os.path.join(node.state, "ca.pem"), f"{user}!test={value}", timeout=120)
+
+
+def stop_node() -> None:
+    bad, cgroups = node.down()
+    if bad or cgroups:
+        raise AssertionError(f"sanitizer reports of {bad}; cgroups left: {cgroups}")
+
+
+def add_servers() -> None:
+    server = subprocess.Popen([sys.executable, "-B", os.path.join(TOP, "tests", "formats", "pbswire.py"), "serve",
+                               str(top / "server"), "18007"], stdout=subprocess.PIPE, text=True)
+    assert server.stdout is not None
+    for cleanup in (server.stdout.close, server.wait, server.kill):
+        unittest.addModuleCleanup(cleanup)
+    settings = {"type": "pbs", "server": "127.0.0.1", "port": 18007, "datastore": "test", "username": "test@pbs",
+                "password": "secret", "fingerprint": server.stdout.readline().split()[-1]}
+    rest.post("/storage", storage="plain", namespace="plain", **settings)
+    rest.post("/storage", storage="vault", namespace="vault", **settings, **{"encryption-key": "autogen"})
+
+
+def setUpModule() -> None:
+    global node, rest, top
+    node = CtNode()
+    top = Path(node.top)
+    unittest.addModuleCleanup(stop_node)
+    node.up()
+    certs.make(node.state, NODE, [])
+    node.spawn("backup-agent")
+    node.spawn("api-gateway", "--listen", "127.0.0.1:8006")
+    rest = client("admin@pve", ("/", "Administrator"))
+    sh("mkdir -p local/template/cache local/dump; cp busybox.tar.zst local/template/cache; chown -R atoll-storage: local",
+       node.top)
+    rest.post("/storage", storage="local", type="dir", path=str(top / "local"), content="rootdir,vztmpl,backup")
+    add_servers()
+
+
+def acl(*rules: tuple[int, int, int]) -> bytes:
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *rule) for rule in rules)
+
+
+def fill(folder: Path, shift: int = SHIFT) -> None:
+    """Creates files of all kinds, with all kinds of metadata."""
+    long = folder / ("long-" * 30) / ("name-" * 30)
+    long.parent.mkdir(parents=True)
+    long.write_bytes(b"long")
+    (folder / "random").write_bytes(os.urandom(300001))
+    (folder / "empty").touch()
+    (folder / "shared").mkdir()
+    (folder / os.fsdecode("한글\n".encode() + b"\xff")).write_bytes(b"odd")
+    with open(folder / "sparse", "wb") as sparse:
+        sparse.seek(1 << 20)
+        sparse.write(b"middle")
+        sparse.truncate(3 << 20)
+    os.link(long, folder / "z-hard")
+    os.symlink("/etc/shadow", folder / "absolute")
+    os.symlink("../" * 40 + "etc", folder / "upwards")
+    os.mkfifo(folder / "fifo")
+    for index, path in enumerate([folder, *sorted(folder.rglob("*"))]):
+        os.chown(path, shift + index, shift + 2 * index, follow_symlinks=False)
+        os.utime(path, ns=(0, 1500000000123456789 + index), follow_symlinks=False)
+    os.chmod(folder / "random", 0o6755)
+    os.setxattr(folder / "random", "security.capability", struct.pack("<6I", 0x03000001, 1 << 13, 0, 0, 0, shift))
+    os.setxattr(folder / "random", "user.a=b%", b"x\0\n\xff")
+    os.setxattr(folder / "shared", "user.empty", b"")
+    rules = acl((1, 7, -1), (2, 6, shift + 4321), (4, 4, -1), (8, 5, shift + 4), (16, 7, -1), (32, 0, -1))
+    for path, kind in (("shared", "default"), ("shared", "access"), ("empty", "access")):
+        os.setxattr(folder / path, "system.posix_acl_" + kind, rules)
+
+
+def describe(folder: Path, shift: int = SHIFT) -> dict[str, Any]:
+    """Returns the content and metadata of a tree, with the ids of the container."""
+    def attribute(path: Path, name: str) -> Any:
+        value = os.getxattr(path, name, follow_symlinks=False)
+        if name.startswith("system."):
+            return [(tag, mode, max(who - shift, -1)) for tag, mode, who in struct.iter_unpack("<HHi", value[4:])]
+        return value[4:20] if name == "security.capability" else value
+
+    found = {}
+    for path in [folder, *folder.rglob("*")]:
+        info = path.lstat()
+        if path.name == "lost+found":
+            continue
+        row = [info.st_mode, info.st_uid - shift, info.st_gid - shift, info.st_mtime_ns,
+               {name: attribute(path, name) for name in os.listxattr(path, follow_symlinks=False)}]
+        if stat.S_ISREG(info.st_mode):
+            row += [hashlib.sha256(path.read_bytes()).hexdigest(), info.st_nlink, info.st_blocks * 1024 < info.st_size]
+        found[str(path.relative_to(folder))] = row + ([os.readlink(path)] if path.is_symlink() else [])
+    return found
+
+
+def volumes(vmid: int) -> list[str]:
+    return sorted(path.name for path in (top / "local" / "images" / str(vmid)).glob("*"))
+
+
+def root_of(vmid: int) -> Path:
+    return Path(f"/proc/{rest.get(f'{LXC}/{vmid}/status/current')['pid']}/root")
+
+
+def attach(vmid: int, script: str) -> list[str]:
+    return ["lxc-attach", "-P", os.path.join(node.run_dir, "lxc"), "-n", str(vmid), "--", "/bin/sh", "-c", script]
+
+
+def log_of(upid: str) -> str:
+    return "\n".join(row["t"] for row in rest.get(f"{TASKS}/{urllib.parse.quote(upid, safe='')}/log", limit=5000))
+
+
+def status_of(upid: str) -> str:
+    """Waits for the end of a task."""
+    path = f"{TASKS}/{urllib.parse.quote(upid, safe='')}/status"
+    return wait_for(upid, 300, lambda: rest.get(path).get("exitstatus"), 0.05)
+
+
+def backups(storage: str, vmid: int) -> list[str]:
+    return sorted(row["volid"] for row in rest.get(f"/nodes/{NODE}/storage/{storage}/content", content="backup", vmid=vmid))
+
+
+def path_of(volid: str) -> Path:
+    return top / "local" / "dump" / volid.split("/")[-1]
+
+
+def arm(point: str) -> None:
+    Path(node.state, "compute-agent", "crash-at").write_text(point + "\n", encoding="ascii")
+
+
+def wait_until_idle() -> None:
+    wait_for_api("the repair", 120, lambda: not rest.get(TASKS, source="active") and
+                 not any("lock" in row for row in rest.get(LXC)))
+
+
+def let_times_settle() -> None:
+    """A backup does not rely on a ctime of the last two seconds."""
+    due = int(time.time()) + 2
+    wait_for("the clock", 60, lambda: time.time() > due)
+
+
+class Case(unittest.TestCase):
+    last_backup = 0
+    log = ""
+
+    def ok(self, upid: str) -> None:
+        self.assertEqual(status_of(upid), "OK", log_of(upid))
+
+    def fails(self, text: str, upid: str) -> None:
+        self.assertNotEqual(status_of(upid), "OK")
+        self.assertIn(text, log_of(upid))
+
+    def refused(self, text: str, call: Callable[..., Any], /, *args: Any, **params: Any) -> None:
+        with self.assertRaises(ApiError) as caught:
+            call(*args, **params)
+        self.assertIn(text, str(caught.exception))
+
+    def create(self, vmid: int, **more: Any) -> None:
+        self.addCleanup(self.destroy, vmid)
+        self.ok(rest.post(LXC, **{"vmid": vmid, "ostemplate": "local:vztmpl/busybox.tar.zst", "memory": 64, "swap": 0,
+                                  "rootfs": "local:0.03", "start": 1, **more}))
+
+    def create_filled(self, vmid: int, **more: Any) -> None:
+        self.create(vmid, mp0="local:0,mp=/mnt/deep/extra,backup=1", mp1="local:0,mp=/mnt/scratch", **more)
+        for tree in TREES:
+            fill(root_of(vmid) / tree)
+        (root_of(vmid) / "mnt/scratch/file").touch()
+
+    def destroy(self, vmid: int) -> None:
+        if vmid in [row["vmid"] for row in rest.get(LXC)]:
+            self.ok(rest.delete(f"{LXC}/{vmid}", force=1))
+        self.assertEqual(volumes(vmid), [])
+
+    def start_backup(self, vmid: int, storage: str, **more: Any) -> str:
+        wait_for("a new second for the backup's name", 60, lambda: int(time.time()) > Case.last_backup)
+        return node.api("create", f"/nodes/{NODE}/vzdump", vmid=vmid, storage=storage, **more)
+
+    def back_up(self, vmid: int, storage: str, **more: Any) -> str:
+        before = backups(storage, vmid)
+        upid = self.start_backup(vmid, storage, **more)
+        status = status_of(upid)
+        self.log = log_of(upid)
+        # The independent server does not accept logs.
+        self.assertEqual(status, "WARNINGS: 1" if "upload-backup-log" in self.log else "OK", self.log)
+        Case.last_backup = int(time.time())
+        self.assertNotIn("lock", rest.get(f"{LXC}/{vmid}/config"))
+        (volid,) = set(backups(storage, vmid)) - set(before)
+        return volid
+
+    def start_restore(self, vmid: int, volid: str, user: Rest | None = None, **more: Any) -> str:
+        self.addCleanup(self.destroy, vmid)
+        return (user or rest).post(LXC, vmid=vmid, ostemplate=volid, restore=1, **more)
+
+    def assert_restores(self, volid: str, expected: list[dict[str, Any]]) -> None:
+        self.ok(self.start_restore(900, volid, start=1, unique=1))
+        for tree, rows in zip(TREES, expected):
+            found = describe(root_of(900) / tree)
+            self.assertEqual(sorted(found), sorted(rows))
+            for name, row in rows.items():
+                self.assertEqual(found[name], row, name)
+        self.assertEqual(list((root_of(900) / "mnt/scratch").iterdir()), [])
+        self.destroy(900)
+
+    def assert_runs(self, vmid: int) -> None:
+        subprocess.run(attach(vmid, "echo alive > /alive"), stdin=subprocess.DEVNULL, check=True, timeout=60)
+
+    def hook(self, script: str) -> str:
+        (top / "hook").write_text(f"#!/bin/sh\necho $1 >> {top}/phases\n{script}\n", encoding="ascii")
+        (top / "hook").chmod(0o755)
+        (top / "phases").unlink(missing_ok=True)
+        return str(top / "hook")
+
+    def assert_phases(self) -> None:
+        phases = [line for line in (top / "phases").read_text(encoding="ascii").split() if line.startswith("p")]
+        self.assertEqual(phases, ["pre-stop", "pre-restart", "post-restart"])
+
+
+class RoundTrips(Case):
+    def test_a_container_that_is_being_written_comes_back_as_it_was_frozen(self) -> None:
+        self.create_filled(101)
+        root = root_of(101)
+        script = "i=0; while [ ! -e /tmp/end ]; do i=$((i+1)); echo $i >> /data/a-log; echo $i > /mnt/deep/extra/count;" \
+                 "/bin/busybox usleep 20000; done"
+        hook = self.hook(f"[ $1 != pre-restart ] || cp -a {root}/data {root}/mnt/deep/extra {top}/frozen")
+        self.addCleanup(subprocess.Popen(attach(101, script), stdin=subprocess.DEVNULL).wait, 60)
+        self.addCleanup((root / "tmp/end").touch)
+        wait_for("the writer", 60, (root / "mnt/deep/extra/count").exists)
+        for storage, options in (("local", {"compress": "zstd"}), ("local", {"mode": "suspend", "compress": "gzip"}),
+                                 ("vault", {}), ("plain", {"pbs_change_detection_mode": "legacy"})):
+            with self.subTest(storage=storage, **options):
+                sh("rm -rf frozen phases; mkdir frozen", node.top)
+                before = volumes(101)
+                volid = self.back_up(101, storage, script=hook, **options)
+                self.assert_phases()
+                self.assertEqual(volumes(101), before)
+                self.assert_restores(volid, [describe(top / "frozen" / name) for name in ("data", "extra")])
+        self.assertEqual(len(glob.glob(f"{top}/server/test/ns/plain/ct/101/*/catalog.pcat1.didx")), 1)
+
+    def test_gnu_tar_reads_a_backup_in_stop_mode_without_the_excluded_files(self) -> None:
+        self.create_filled(102)
+        root = root_of(102)
+        expected = [describe(root / tree) for tree in TREES]
+        for name in ("tmp/junk", "root/a.bak", "root/kept", "var/cache"):
+            (root / name).touch()
+            os.chown(root / name, SHIFT, SHIFT)
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(str(root / "root/socket"))
+        archive = path_of(self.back_up(102, "local", mode="stop", compress="lzo", script=self.hook(""),
+                                       exclude_path="*.bak"))
+        self.assert_phases()
+        self.assert_runs(102)
+        sh(f"mkdir unpacked; lzop -dc {archive} > plain.tar; tar -tf plain.tar > names; {GNU_TAR} -C unpacked -xf plain.tar",
+           node.top)
+        self.assertEqual((top / "names").read_bytes().split()[:2], [b"./etc/vzdump/pct.conf", b"./"])
+        self.assertEqual([describe(top / "unpacked" / tree, 0) for tree in TREES], expected)
+        self.assertEqual([os.listdir(top / "unpacked" / name) for name in ("tmp", "root", "mnt/scratch")], [[], ["kept"], []])
+        self.assertNotIn("lock", (top / "unpacked/etc/vzdump/pct.conf").read_text(encoding="utf-8"))
+
+    def test_a_template_that_never_ran_is_restored_to_other_mount_points(self) -> None:
+        self.create(103, start=0, mp0="local:0.02,mp=/a/b,backup=1", net0="name=eth0,bridge=vmbr0")
+        rest.post(f"{LXC}/103/template")
+        volid = self.back_up(103, "plain", pbs_change_detection_mode="data")
+        self.refused("give rootfs too", self.start_restore, 104, volid, mp0="local:0,mp=/etc")
+        self.ok(self.start_restore(104, volid, rootfs="local:0", mp3="local:0,mp=/etc", template=0, hostname="other"))
+        config = rest.get(f"{LXC}/104/config")
+        self.assertEqual((config["hostname"], config["net0"], "mp0" in config),
+                         ("other", rest.get(f"{LXC}/103/config")["net0"], False))
+        root, etc = (top / "local/images/104" / name for name in volumes(104))
+        self.assertEqual(((root / "a/b").is_dir(), (etc / "inittab").stat().st_uid, os.listdir(root / "etc")),
+                         (True, SHIFT, []))
+        self.ok(self.start_restore(105, volid, unique=1))
+        copy = rest.get(f"{LXC}/105/config")
+        self.assertEqual((copy["template"], copy["mp0"].split("size=")[1]), (1, "21M"))
+        self.assertNotEqual(copy["net0"], config["net0"])
+
+
+class Incremental(Case):
+    def counts(self) -> list[int]:
+        """Returns the files and bytes that the last backup has read."""
+        found = re.findall(r"read (\d+) files with (\d+) bytes", self.log)
+        return [int(number) for number in found[-1]]
+
+    def test_only_changed_files_are_read_and_no_change_is_missed(self) -> None:
+        self.create_filled(110, rootfs="local:0")
+        root = root_of(110)
+        data = root / "data"
+        for name in ("one/file", "two/file", "disguised", "big", "gone", "skipped.tmp", "wanted.tmp"):
+            (data / name).parent.mkdir(exist_ok=True)
+            (data / name).write_bytes(os.urandom(20 << 20 if name == "big" else 1000))
+            os.utime(data / name, (1, 1))
+        (data / ".pxarexclude").write_text("# comment\n*.tmp\n!/wanted.tmp\n", encoding="ascii")
+        sh(f"chown -R --from=0 {SHIFT}:{SHIFT} {data}")
+        let_times_settle()
+        self.back_up(110, "vault")
+        self.assertGreater(self.counts()[1], 20 << 20)
+        self.back_up(110, "vault")
+        self.assertEqual(self.counts(), [0, 0])
+        self.assertLess(int(re.findall(r"uploaded (\d+) bytes", self.log)[0]), 10000)
+
+        (data / "disguised").write_bytes(os.urandom(1000))
+        os.utime(data / "disguised", (1, 1))
+        sh(f"cd {data}; mv one three; mv two one; mv three two; rm gone")
+        let_times_settle()
+        volid = self.back_up(110, "vault")
+        self.assertEqual(self.counts(), [3, 3000])
+        expected = [describe(root / tree) for tree in TREES]
+        del expected[0]["skipped.tmp"]
+        self.assert_restores(volid, expected)
+
+        self.ok(rest.post(f"{LXC}/110/status/stop"))
+        self.back_up(110, "vault")
+        self.assertEqual(self.counts(), [0, 0])
+        self.fails("pbs-entries-max", self.start_backup(110, "plain", performance="pbs-entries-max=5"))
+        self.assertEqual(backups("plain", 110), [])
+
+
+class Archives(Case):
+    CONFIG = "arch: amd64\nhostname: old\nmemory: 64\nostype: alpine\nrootfs: local-lvm:vm-7-disk-0,size=32M\nswap: 0\n"
+
+    def pack(self, vmid: int, config: str, options: str = "") -> str:
+        """Writes an archive as Proxmox VE does, and returns its volume id."""
+        name = f"vzdump-lxc-{vmid}-2026_01_31-11_00_00.tar"
+        (top / "head/etc/vzdump").mkdir(parents=True, exist_ok=True)
+        (top / "head/etc/vzdump/pct.conf").write_text(self.CONFIG + config, encoding="ascii")
+        (top / "head/etc/vzdump/pct.fw").write_text("[OPTIONS]\nenable: 0\n", encoding="ascii")
+        sh(f"{GNU_TAR} -cpf local/dump/{name} -C head ./etc/vzdump/pct.conf ./etc/vzdump/pct.fw -C ../source . {options}",
+           node.top)
+        return "local:backup/" + name
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        sh("cp -a root source", node.top)
+        fill(top / "source/data", 0)
+
+    def test_an_archive_of_gnu_tar_is_restored_with_its_firewall_rules(self) -> None:
+        volid = self.pack(120, "unprivileged: 1\nparent: one\nunused0: local:1/vm-1-disk-0.raw\n[one]\nmemory: 32\n")
+        self.ok(self.start_restore(120, volid, start=1))
+        self.assertEqual(describe(root_of(120) / "data"), describe(top / "source/data", 0))
+        self.assertFalse((root_of(120) / "etc/vzdump").exists())
+        config = rest.get(f"{LXC}/120/config")
+        self.assertEqual((config["rootfs"], {"parent", "unused0"} & set(config)),
+                         ("local:120/vm-120-disk-0.raw,size=32M", set()))
+        again = path_of(self.back_up(120, "local"))
+        self.assertEqual(subprocess.check_output(["tar", "-xOf", again, "./etc/vzdump/pct.fw"]), b"[OPTIONS]\nenable: 0\n")
+
+    def test_the_settings_of_a_backup_need_the_permissions_of_a_creation(self) -> None:
+        user = client("user@pve", ("/vms/121", "PVEVMAdmin"), ("/storage/local", "PVEDatastoreUser"))
+        for line in ("mp0: /etc,mp=/host", "dev0: /dev/zero", "hookscript: local:snippets/a", "features: fuse=1"):
+            self.refused("Sys.Modify", self.start_restore, 121, self.pack(121, f"unprivileged: 1\n{line}\n"), user)
+        self.refused("privileged container", self.start_restore, 121, self.pack(121, ""), user)
+        self.refused("/vms/122, VM.Backup", self.start_restore, 121, self.pack(122, "unprivileged: 1\n"), user)
+        self.refused("root@pam", self.start_restore, 121, str(path_of(self.pack(121, ""))), user)
+        volid = self.pack(121, "lxc.mount.entry: /etc host none bind 0 0\nmp0: local:1/vm-1-disk-0.raw,mp=/a,size=16M\n")
+        upid = self.start_restore(121, volid, user, unprivileged=1)
+        self.assertEqual(status_of(upid), "WARNINGS: 1", log_of(upid))
+        config = rest.get(f"{LXC}/121/config")
+        self.assertEqual((config["mp0"].split(",")[0], "lxc" in config), ("local:121/vm-121-disk-1.raw", False))
+
+        node.api("create", "/access/roles", roleid="Restorer", privs="VM.Backup")
+        restorer = client("restorer@pve", ("/vms", "Restorer"), ("/storage/local", "PVEDatastoreUser"))
+        volid = self.pack(121, "unprivileged: 1\n")
+        self.refused("VM.Allocate", self.start_restore, 123, volid, restorer)
+        self.refused("VM.Allocate", restorer.post, LXC, vmid=123, restore=0, ostemplate="local:vztmpl/busybox.tar.zst")
+        self.ok(self.start_restore(121, volid, restorer, force=1))
+        self.assertEqual(volumes(121), ["vm-121-disk-2.raw"])
+
+    def test_a_damaged_archive_leaves_the_existing_container_as_it_is(self) -> None:
+        self.create(124)
+        volid = self.pack(124, "unprivileged: 1\n")
+        self.refused("already exists", self.start_restore, 124, volid)
+        self.refused("is running", self.start_restore, 124, volid, force=1)
+        self.ok(rest.post(f"{LXC}/124/status/stop"))
+        before = (rest.get(f"{LXC}/124/config"), volumes(124))
+        whole = path_of(volid).read_bytes()
+        packed = subprocess.run(["zstd"], input=whole, capture_output=True, check=True).stdout
+        without_end = whole[:-(-len(whole.rstrip(b"\0")) // 512) * 512]
+        for damaged in (whole[:len(whole) // 2], without_end, packed[:-1] + bytes([packed[-1] ^ 1])):
+            path_of(volid).write_bytes(damaged)
+            self.fails(f"cannot restore '{volid}'", self.start_restore(124, volid, force=1))
+            self.assertEqual((rest.get(f"{LXC}/124/config"), volumes(124)), before)
+        self.fails(f"cannot restore '{volid}'", self.start_restore(125, volid))
+        wait_until_idle()
+        self.assertEqual(([row["vmid"] for row in rest.get(LXC)], volumes(125)), ([124], []))
+        path_of(volid).write_bytes(b"not an archive" * 100)
+        self.refused(f"cannot read the backup '{volid}'", self.start_restore, 124, volid, force=1)
+
+    def test_a_member_below_a_link_is_an_error_unless_errors_are_ignored(self) -> None:
+        sh("mkdir -p late/data/upwards; touch late/data/upwards/file", node.top)
+        volid = self.pack(126, "unprivileged: 1\n", "-C ../late ./data/upwards/file")
+        self.fails("cannot create '/data/upwards/file'", self.start_restore(126, volid))
+        wait_until_idle()
+        self.assertEqual(status_of(self.start_restore(126, volid, **{"ignore-unpack-errors": 1})), "WARNINGS: 1")
+
+
+class Kills(Case):
+    def assert_nothing_left(self, vmid: int, before: list[str], point: str) -> None:
+        Case.last_backup = int(time.time())
+        wait_until_idle()
+        self.assertEqual((volumes(vmid), backups("local", vmid), backups("plain", vmid)), (before, [], []), point)
+        self.assert_runs(vmid)
+
+    def test_a_killed_backup_leaves_a_running_container_and_nothing_else(self) -> None:
+        self.create(130)
+        before = volumes(130)
+        for point, storage, mode in (("ct-backup-frozen", "plain", "snapshot"),
+                                     ("ct-backup-snapshot-taken", "local", "snapshot"),
+                                     ("ct-backup-written", "local", "snapshot"), ("ct-files-moving", "local", "stop")):
+            arm(point)
+            self.fails("interrupted", self.start_backup(130, storage, mode=mode))
+            self.assert_nothing_left(130, before, point)
+        self.fails("pre-restart", self.start_backup(130, "local", script=self.hook("[ $1 != pre-restart ]")))
+        self.assert_nothing_left(130, before, "hook")
+
+        upid = self.start_backup(130, "local", mode="suspend", bwlimit=1)
+        wait_for("the copy", 120, lambda: "writing" in log_of(upid))
+        rest.delete(f"{TASKS}/{urllib.parse.quote(upid, safe='')}")
+        self.assert_nothing_left(130, before, "stop")
+
+        arm("ct-backup-snapshot-taken hold")
+        self.start_backup(130, "local")
+        wait_for("the snapshot", 120, lambda: not read(os.path.join(node.state, "compute-agent", "crash-at")))
+        (task,) = rest.get(TASKS, source="active", typefilter="vzbackup")
+        status = read(os.path.join(node.state, "tasks", "compute-agent", task["upid"], "status"))
+        pid = int(re.findall(r"^pid\W+(\d+)", status, re.MULTILINE)[0])
+        node.kill("compute-agent")
+        os.kill(pid, signal.SIGKILL)
+        node.spawn("compute-agent", "--driver", "fake")
+        self.assert_nothing_left(130, before, "agent")
+
+    def test_a_killed_restore_leaves_the_old_or_the_new_container(self) -> None:
+        self.create(131, start=0, hostname="saved")
+        volid = self.back_up(131, "local")
+        rest.put(f"{LXC}/131/config", hostname="changed")
+        for point, hostname, disk in (("ct-restore-allocated", "changed", 0), ("ct-files-moving", "changed", 0),
+                                      ("ct-restore-unpacked", "changed", 0), ("ct-restore-committed", "saved", 1)):
+            arm(point)
+            self.fails("interrupted", self.start_restore(131, volid, force=1))
+            wait_until_idle()
+            self.assertEqual((rest.get(f"{LXC}/131/config")["hostname"], volumes(131)), (hostname, [f"vm-131-disk-{disk}.raw"]))
+        self.ok(rest.post(f"{LXC}/131/status/start"))
+        arm("ct-restore-unpacked")
+        self.fails("interrupted", self.start_restore(132, volid))
+        wait_until_idle()
+        self.assertEqual(([row["vmid"] for row in rest.get(LXC)], volumes(132)), ([131], []))
+
+
+if __name__ == "__main__":
+    isolate("--net")
+    unittest.main(verbosity=2)
