@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "cert.h"
+#include "stream/cert.h"
 #include "io/log.h"
 #include "pure/fnv.h"
 
@@ -46,7 +46,7 @@ static enum atl_code load_certificate(struct gateway_cert_watch *watch, struct a
     watch->tries_left = 0;
     atl_log(ATL_INFO, "certificate-loaded", "using the certificate '%s'", watch->cert_file);
     struct atl_error why;
-    if (gateway_cert_write(watch->last_good_file, 0600, write_pair, watch->http, &why) != ATL_OK)
+    if (atl_cert_write(watch->last_good_file, 0600, write_pair, watch->http, &why) != ATL_OK)
         atl_log(ATL_WARNING, "certificate-not-saved", "cannot save a fallback copy of the certificate: %s",
                 why.text);
     return ATL_OK;

@@ -13,7 +13,7 @@
 #include "core/router.h"
 #include "core/sessions.h"
 #include "core/status.h"
-#include "core/throttle.h"
+#include "pure/throttle.h"
 #include "http/http.h"
 #include "site.h"
 
@@ -38,7 +38,7 @@ struct gateway {
     struct gateway_lane *lanes[GATEWAY_LANE_BUCKETS];
     struct gateway_site site;
     size_t relays; /* uploads to other nodes, each with a thread */
-    struct gateway_throttle throttle;
+    struct atl_throttle throttle;
     LIST_HEAD(gateway_event_streams, gateway_event_stream) event_streams;
     uint16_t spice_port; /* of the SPICE proxy; 0: none */
 };

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cert.h"
+#include "stream/cert.h"
 #include "cert_watch.h"
 #include "cluster.h"
 #include "gateway.h"
@@ -84,7 +84,7 @@ static enum atl_code ensure_certificate(struct program *program, const struct at
     if (!is_absent(program->cert_file) || !is_absent(program->key_file))
         return ATL_OK;
     ATL_FREE_AT_EXIT char *names = atl_format("%s,localhost,127.0.0.1,::1", base->node);
-    enum atl_code code = gateway_cert_create(names, program->cert_file, program->key_file, err);
+    enum atl_code code = atl_cert_create(names, program->cert_file, program->key_file, err);
     if (code == ATL_OK)
         atl_log(ATL_NOTICE, "certificate-made", "created the self-signed certificate '%s'",
                 program->cert_file);
@@ -173,7 +173,7 @@ static int make_cert(int argc, char **argv)
         (void)fprintf(stderr, "usage: atoll-api-gateway --make-cert NAME[,NAME...] --cert FILE --key FILE\n");
         return 2;
     }
-    if (gateway_cert_create(argv[2], argv[4], argv[6], &err) == ATL_OK)
+    if (atl_cert_create(argv[2], argv[4], argv[6], &err) == ATL_OK)
         return 0;
     (void)fprintf(stderr, "atoll-api-gateway: %s\n", err.text);
     return 1;

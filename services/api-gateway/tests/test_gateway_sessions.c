@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "core/sessions.h"
-#include "core/throttle.h"
+#include "pure/throttle.h"
 
 static const uint8_t *key_of(uint32_t number, uint8_t key[GATEWAY_DIGEST_SIZE])
 {
@@ -70,30 +70,30 @@ static void revisions_only_grow(void **state)
 static void many_failures_block_an_address_for_a_minute(void **state)
 {
     (void)state;
-    struct gateway_throttle throttle = {0};
-    for (int i = 0; i < GATEWAY_FAILURES_MAX; i++) {
-        assert_false(gateway_throttle_blocks(&throttle, 1, "ann@pve", i * ATL_SECOND));
-        gateway_throttle_failed(&throttle, 1, "ann@pve", i * ATL_SECOND);
+    struct atl_throttle throttle = {0};
+    for (int i = 0; i < ATL_FAILURES_MAX; i++) {
+        assert_false(atl_throttle_blocks(&throttle, 1, "ann@pve", i * ATL_SECOND));
+        atl_throttle_failed(&throttle, 1, "ann@pve", i * ATL_SECOND);
     }
-    assert_true(gateway_throttle_blocks(&throttle, 1, "ann@pve", 59 * ATL_SECOND));
-    assert_false(gateway_throttle_blocks(&throttle, 2, "ann@pve", 59 * ATL_SECOND));
-    assert_false(gateway_throttle_blocks(&throttle, 1, "ann@pve", 60 * ATL_SECOND));
-    gateway_throttle_failed(&throttle, 1, "ann@pve", 61 * ATL_SECOND);
-    assert_false(gateway_throttle_blocks(&throttle, 1, "ann@pve", 62 * ATL_SECOND));
+    assert_true(atl_throttle_blocks(&throttle, 1, "ann@pve", 59 * ATL_SECOND));
+    assert_false(atl_throttle_blocks(&throttle, 2, "ann@pve", 59 * ATL_SECOND));
+    assert_false(atl_throttle_blocks(&throttle, 1, "ann@pve", 60 * ATL_SECOND));
+    atl_throttle_failed(&throttle, 1, "ann@pve", 61 * ATL_SECOND);
+    assert_false(atl_throttle_blocks(&throttle, 1, "ann@pve", 62 * ATL_SECOND));
 }
 
 static void failures_block_other_users_only_at_the_limit_of_the_client(void **state)
 {
     (void)state;
-    struct gateway_throttle throttle = {0};
-    for (int i = 0; i < GATEWAY_CLIENT_FAILURES_MAX; i++) {
-        assert_false(gateway_throttle_blocks(&throttle, 1, "bob@pve", 0));
-        gateway_throttle_failed(&throttle, 1, "ann@pve", 0);
+    struct atl_throttle throttle = {0};
+    for (int i = 0; i < ATL_CLIENT_FAILURES_MAX; i++) {
+        assert_false(atl_throttle_blocks(&throttle, 1, "bob@pve", 0));
+        atl_throttle_failed(&throttle, 1, "ann@pve", 0);
     }
-    for (uint64_t other = 2; other < 10 * GATEWAY_THROTTLE_SLOTS;
+    for (uint64_t other = 2; other < 10 * ATL_THROTTLE_SLOTS;
          other++) /* they must not push the count out */
-        gateway_throttle_failed(&throttle, other, "ann@pve", ATL_SECOND);
-    assert_true(gateway_throttle_blocks(&throttle, 1, "bob@pve", ATL_SECOND));
+        atl_throttle_failed(&throttle, other, "ann@pve", ATL_SECOND);
+    assert_true(atl_throttle_blocks(&throttle, 1, "bob@pve", ATL_SECOND));
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* Self-signed certificates. */
-#include "cert.h"
+#include "stream/cert.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -88,7 +88,7 @@ static bool write_cert(FILE *file, const void *cert)
     return PEM_write_X509(file, cert) == 1;
 }
 
-enum atl_code gateway_cert_write(const char *path, mode_t mode, gateway_pem_fn *fn, const void *what,
+enum atl_code atl_cert_write(const char *path, mode_t mode, atl_pem_fn *fn, const void *what,
                                  struct atl_error *err)
 {
     const struct atl_fs_replace_options options = {.mode = mode, .sync = true};
@@ -102,7 +102,7 @@ enum atl_code gateway_cert_write(const char *path, mode_t mode, gateway_pem_fn *
     return atl_fs_replace(path, pem, size, &options, err);
 }
 
-enum atl_code gateway_cert_create(const char *names, const char *cert_file, const char *key_file,
+enum atl_code atl_cert_create(const char *names, const char *cert_file, const char *key_file,
                                   struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf alternatives = {0};
@@ -116,9 +116,9 @@ enum atl_code gateway_cert_create(const char *names, const char *cert_file, cons
     if (cert == NULL)
         code = atl_fail(err, ATL_E_INVALID, "make-cert", "cannot create a certificate for '%s'", names);
     if (code == ATL_OK)
-        code = gateway_cert_write(key_file, 0600, write_key, key, err);
+        code = atl_cert_write(key_file, 0600, write_key, key, err);
     if (code == ATL_OK)
-        code = gateway_cert_write(cert_file, 0644, write_cert, cert, err);
+        code = atl_cert_write(cert_file, 0644, write_cert, cert, err);
     X509_free(cert);
     EVP_PKEY_free(key);
     return code;

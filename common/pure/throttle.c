@@ -1,0 +1,63 @@
+/* Failed logins, in a hash table of four-slot sets. */
+#include "pure/throttle.h"
+
+#include <string.h>
+
+#include "core/address.h"
+#include "pure/fnv.h"
+
+enum { WAYS = 4 };
+
+static size_t set_of(uint64_t key)
+{
+    return (key ^ key >> 32) % (ATL_THROTTLE_SLOTS / WAYS) * WAYS;
+}
+
+static uint64_t pair_key(uint64_t client, const char *user)
+{
+    return atl_fnv64(client, user, strlen(user) + 1);
+}
+
+static uint32_t current_failures(const struct atl_throttle_slot *slot, atl_ns now)
+{
+    return now < slot->until ? slot->failures : 0;
+}
+
+static void count_failure(struct atl_throttle *throttle, uint64_t key, atl_ns now)
+{
+    struct atl_throttle_slot *set = &throttle->slots[set_of(key)];
+    struct atl_throttle_slot *slot = &set[0];
+    for (size_t i = 0; i < WAYS; i++) {
+        if (set[i].key == key) {
+            slot = &set[i];
+            break;
+        }
+        if (current_failures(&set[i], now) < current_failures(slot, now))
+            slot = &set[i];
+    }
+    if (slot->key != key || now >= slot->until)
+        *slot = (struct atl_throttle_slot){.key = key, .until = now + ATL_MINUTE};
+    slot->failures++;
+}
+
+static uint32_t failures_of(const struct atl_throttle *throttle, uint64_t key, atl_ns now)
+{
+    const struct atl_throttle_slot *set = &throttle->slots[set_of(key)];
+    for (size_t i = 0; i < WAYS; i++)
+        if (set[i].key == key)
+            return current_failures(&set[i], now);
+    return 0;
+}
+
+void atl_throttle_failed(struct atl_throttle *throttle, uint64_t client, const char *user, atl_ns now)
+{
+    count_failure(throttle, client, now);
+    count_failure(throttle, pair_key(client, user), now);
+}
+
+bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user,
+                             atl_ns now)
+{
+    return failures_of(throttle, pair_key(client, user), now) >= ATL_FAILURES_MAX ||
+           failures_of(throttle, client, now) >= ATL_CLIENT_FAILURES_MAX;
+}

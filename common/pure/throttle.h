@@ -1,0 +1,32 @@
+/* Failed logins, counted for each pair of user and client, and with a higher limit for each client. The table
+ * is bounded: the lowest count is forgotten first. */
+#ifndef ATL_PURE_THROTTLE_H
+#define ATL_PURE_THROTTLE_H
+
+#include "pure/base.h"
+
+enum { ATL_THROTTLE_SLOTS = 4096, ATL_FAILURES_MAX = 30, ATL_CLIENT_FAILURES_MAX = 300 };
+
+struct atl_throttle_slot {
+    uint64_t key;
+    uint32_t failures;
+    atl_ns until; /* the failures count until then */
+};
+
+/* All zero is valid and empty. */
+struct atl_throttle {
+    struct atl_throttle_slot slots[ATL_THROTTLE_SLOTS];
+};
+
+/* Counts a failed login. client: a hash of its address. A count lapses one minute after its first
+ * failure. */
+void atl_throttle_failed(struct atl_throttle *throttle, uint64_t client, const char *user,
+                             atl_ns now);
+
+/* True after ATL_FAILURES_MAX failures of this user from this client, or ATL_CLIENT_FAILURES_MAX of
+ * any users.
+ */
+bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user,
+                             atl_ns now);
+
+#endif
