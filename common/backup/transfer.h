@@ -1,5 +1,4 @@
-/* What the threads of one transfer share: the first error, the progress and the speed limit. For this folder
- * only. */
+/* What the threads of one transfer share: the first error, the progress and the speed limit. */
 #ifndef ATL_BACKUP_TRANSFER_H
 #define ATL_BACKUP_TRANSFER_H
 

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "core/address.h"
 #include "pure/fnv.h"
 
 enum { WAYS = 4 };
@@ -55,8 +54,7 @@ void atl_throttle_failed(struct atl_throttle *throttle, uint64_t client, const c
     count_failure(throttle, pair_key(client, user), now);
 }
 
-bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user,
-                             atl_ns now)
+bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user, atl_ns now)
 {
     return failures_of(throttle, pair_key(client, user), now) >= ATL_FAILURES_MAX ||
            failures_of(throttle, client, now) >= ATL_CLIENT_FAILURES_MAX;

@@ -20,13 +20,11 @@ struct atl_throttle {
 
 /* Counts a failed login. client: a hash of its address. A count lapses one minute after its first
  * failure. */
-void atl_throttle_failed(struct atl_throttle *throttle, uint64_t client, const char *user,
-                             atl_ns now);
+void atl_throttle_failed(struct atl_throttle *throttle, uint64_t client, const char *user, atl_ns now);
 
 /* True after ATL_FAILURES_MAX failures of this user from this client, or ATL_CLIENT_FAILURES_MAX of
  * any users.
  */
-bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user,
-                             atl_ns now);
+bool atl_throttle_blocks(const struct atl_throttle *throttle, uint64_t client, const char *user, atl_ns now);
 
 #endif

@@ -89,7 +89,7 @@ static bool write_cert(FILE *file, const void *cert)
 }
 
 enum atl_code atl_cert_write(const char *path, mode_t mode, atl_pem_fn *fn, const void *what,
-                                 struct atl_error *err)
+                             struct atl_error *err)
 {
     const struct atl_fs_replace_options options = {.mode = mode, .sync = true};
     ATL_FREE_AT_EXIT char *pem = NULL;
@@ -103,7 +103,7 @@ enum atl_code atl_cert_write(const char *path, mode_t mode, atl_pem_fn *fn, cons
 }
 
 enum atl_code atl_cert_create(const char *names, const char *cert_file, const char *key_file,
-                                  struct atl_error *err)
+                              struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf alternatives = {0};
     if (!alternative_names(names, &alternatives))

@@ -12,13 +12,13 @@
  * files. `names` lists its host names and addresses, separated by commas. Each file is replaced atomically.
  * Errors: ATL_E_INVALID no usable name; ATL_E_IO a file cannot be written.
  */
-ATL_MUST_CHECK enum atl_code atl_cert_create(const char *names, const char *cert_file,
-                                                 const char *key_file, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_cert_create(const char *names, const char *cert_file, const char *key_file,
+                                             struct atl_error *err);
 
 typedef bool atl_pem_fn(FILE *file, const void *what);
 
 /* Replaces a file atomically with what fn writes. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_cert_write(const char *path, mode_t mode, atl_pem_fn *fn,
-                                                const void *what, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_cert_write(const char *path, mode_t mode, atl_pem_fn *fn, const void *what,
+                                            struct atl_error *err);
 
 #endif

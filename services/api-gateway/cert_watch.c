@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "stream/cert.h"
 #include "io/log.h"
 #include "pure/fnv.h"
+#include "stream/cert.h"
 
 enum { TRIES = 5 };
 

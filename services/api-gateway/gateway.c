@@ -236,7 +236,7 @@ static void on_done(struct gateway_call *call, const struct atl_reply *reply)
         return;
     if (reply->code == ATL_E_UNAUTHENTICATED && gateway_is_login(call))
         atl_throttle_failed(&call->gateway->throttle, call->request->client, call->user,
-                                atl_loop_now(call->gateway->options.loop));
+                            atl_loop_now(call->gateway->options.loop));
     gateway_fail_reply(call, reply);
 }
 
@@ -244,8 +244,8 @@ static void on_done(struct gateway_call *call, const struct atl_reply *reply)
 static void call_method(struct gateway_call *call)
 {
     const struct gateway *gateway = call->gateway;
-    if (gateway_is_login(call) && atl_throttle_blocks(&gateway->throttle, call->request->client,
-                                                          call->user, atl_loop_now(gateway->options.loop)))
+    if (gateway_is_login(call) && atl_throttle_blocks(&gateway->throttle, call->request->client, call->user,
+                                                      atl_loop_now(gateway->options.loop)))
         gateway_fail_text(call, 401, "too many failed logins from this address, try again in a minute");
     else
         gateway_call(call, call->match.rpc, call->input, on_done);

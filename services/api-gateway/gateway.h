@@ -13,8 +13,8 @@
 #include "core/router.h"
 #include "core/sessions.h"
 #include "core/status.h"
-#include "pure/throttle.h"
 #include "http/http.h"
+#include "pure/throttle.h"
 #include "site.h"
 
 enum { GATEWAY_LANE_BUCKETS = 1021 };

@@ -5,13 +5,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "stream/cert.h"
 #include "cert_watch.h"
 #include "cluster.h"
 #include "gateway.h"
 #include "io/log.h"
 #include "service/service.h"
 #include "spice.h"
+#include "stream/cert.h"
 
 #define DRAIN_TIME (5 * ATL_SECOND) /* time for requests in flight when the gateway stops */
 

@@ -2,3 +2,4 @@
 atl_service(backup-agent main.c backup.c LIBS atl_store_client atl_proto)
 add_subdirectory(jobs)
 add_subdirectory(mover/files)
+add_subdirectory(store)

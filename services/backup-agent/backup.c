@@ -7,9 +7,11 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/random.h"
 #include "jobs/jobs.h"
+#include "store/module.h"
 
 static const struct backup_module *const modules[BACKUP_MODULES_MAX + 1] = {
     &backup_jobs_module,
+    &backup_store_module,
     NULL,
 };
 
@@ -35,6 +37,16 @@ static void on_task_changed(const struct atl_task_info *info, void *user)
     for (size_t i = 0; i < agent->module_count; i++)
         if (modules[i]->task_changed != NULL)
             modules[i]->task_changed(agent->module_states[i], info);
+}
+
+static const char *find_task_program(const char *type, void *user)
+{
+    const struct backup_agent *agent = user;
+    const char *program = NULL;
+    for (size_t i = 0; program == NULL && i < agent->module_count; i++)
+        if (modules[i]->task_program != NULL)
+            program = modules[i]->task_program(agent->module_states[i], type);
+    return program;
 }
 
 static void on_tree_batch(void *user)
@@ -86,6 +98,7 @@ enum atl_code backup_start(struct atl_program *program, void **ret_self, struct 
                                             .state_dir = program->state_dir,
                                             .running_max = TASKS_RUNNING_MAX,
                                             .on_change = on_task_changed,
+                                            .program = find_task_program,
                                             .user = agent};
     return atl_tasks_open(&tasks, &agent->tasks, err);
 }

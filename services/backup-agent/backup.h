@@ -42,6 +42,8 @@ struct backup_module {
     void (*tree_changed)(void *self);
     /* Called when a task of any module starts or ends, or is found ended at the agent's start. Optional. */
     void (*task_changed)(void *self, const struct atl_task_info *info);
+    /* Returns the helper program that runs tasks of this type, or NULL. Optional. */
+    const char *(*task_program)(void *self, const char *type);
     const struct atl_task_type *tasks;
     size_t task_count;
 };

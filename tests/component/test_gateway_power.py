@@ -23,6 +23,7 @@ GOOD = {"vmid": "100", "storage": "local", "userid": "a@pve", "tokenid": "t", "p
         "iface": "vmbr0", "volume": "local:iso/a.iso", "content": "iso", "filename": "a.iso", "size": "1M", "type": "dir",
         "disk": "virtio0", "upid": "UPID:node1:00000001:00000001:00000001:qmstart:100:root@pam:", "command": "info",
         "address": "10.0.0.9", "generation": "0",
+        "store": "main", "remote": "far", "id": "job",
         "snapname": "one", "newid": "101", "feature": "copy", "idlist": "unused0",
         "phase": "3", "key": "0" * 64, "expected": "1", "pid": "1",
         "password": "secret-secret", "ostemplate": "local:vztmpl/a.tar.gz", "privs": "VM.Audit",

@@ -90,8 +90,7 @@ static void failures_block_other_users_only_at_the_limit_of_the_client(void **st
         assert_false(atl_throttle_blocks(&throttle, 1, "bob@pve", 0));
         atl_throttle_failed(&throttle, 1, "ann@pve", 0);
     }
-    for (uint64_t other = 2; other < 10 * ATL_THROTTLE_SLOTS;
-         other++) /* they must not push the count out */
+    for (uint64_t other = 2; other < 10 * ATL_THROTTLE_SLOTS; other++) /* they must not push the count out */
         atl_throttle_failed(&throttle, other, "ann@pve", ATL_SECOND);
     assert_true(atl_throttle_blocks(&throttle, 1, "bob@pve", ATL_SECOND));
 }

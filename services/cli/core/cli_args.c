@@ -209,9 +209,9 @@ static bool is_required(const struct atl_rpc *rpc, const char *name)
 size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const char *names[CLI_POSITIONALS])
 {
     /* If the path has no positional parameters, these are positional when they are required. */
-    static const char *const more[] = {"vmid",   "clustername", "hostname",      "address", "sid",
-                                       "group",  "rule",        "poolid",        "userid",  "groupid",
-                                       "roleid", "storage",     "resource-mode", "path",    "source"};
+    static const char *const more[] = {
+        "vmid",   "clustername", "hostname", "address", "sid",           "group", "rule", "poolid",
+        "userid", "groupid",     "roleid",   "storage", "resource-mode", "store", "path", "source"};
     const char *path = rpc->path != NULL ? rpc->path : "";
     size_t count = 0;
     for (const char *at = path; (at = strchr(at, '{')) != NULL;) {

@@ -121,7 +121,8 @@ static ProtobufCMessage *new_input(const struct atl_rpc *rpc, struct atl_arena *
 {
     static const struct atl_param known[] = {{"node", "n1"},          {"storage", "local"}, {"poolid", "dev"},
                                              {"userid", "other@pve"}, {"groupid", "team"},  {"realm", "pve"},
-                                             {"id", "gpu"},           {"cputype", "fast"}};
+                                             {"id", "gpu"},           {"cputype", "fast"},  {"store", "main"},
+                                             {"remote", "far"}};
     const ProtobufCMessageDescriptor *descriptor = rpc->input->descriptor;
     char *input = atl_arena_alloc(scratch, descriptor->sizeof_message);
     protobuf_c_message_init(descriptor, input);
@@ -233,6 +234,10 @@ static const char *const table[][2] = {
     {"GET /cluster/@(mapping|qemu)/*", "PVE@(Admin|Auditor|Mapping*)"},
     {"* /cluster/@(mapping|qemu)/*", "PVEMappingAdmin"},
     {"* " STORAGE "/snippets/*", "PVE@(Admin|DatastoreAdmin)"},
+    {"GET /nodes/{node}/backup-stores", USERS},
+    {"GET /nodes/{node}/backup-stores/*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
+    {"@(POST|DELETE) /nodes/{node}/backup-stores?(/{store}?(/connect))", ""},
+    {"* /nodes/{node}/backup-stores/*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET /storage/{storage}/keys", ""},
     {"* /storage*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET " STORAGE "*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},

@@ -23,6 +23,7 @@ export const t = words(
         shell: 'Shell',
         network: 'Network',
         system: 'System',
+        backupStores: 'Backup stores',
     },
     {
         summary: '요약',
@@ -45,5 +46,6 @@ export const t = words(
         shell: '셸',
         network: '네트워크',
         system: '시스템',
+        backupStores: '백업 저장소',
     },
 );

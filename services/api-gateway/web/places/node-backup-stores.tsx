@@ -1,0 +1,176 @@
+// The backup stores of a node; with ?store=NAME, the snapshots or the sync jobs of one.
+import { lacks } from '../app/rights';
+import { query } from '../app/router';
+import { toText, toValues } from '../core/schema';
+import { Answer } from '../forms/answer';
+import { useFreshApi, type Row } from '../forms/data';
+import { FormPanel } from '../forms/form';
+import { closePanel, openPanel } from '../forms/panel';
+import { Section, type RowAction } from '../forms/section';
+import { Button } from '../ui/button';
+import type { IconName } from '../ui/icon';
+import { Loaded } from '../ui/parts';
+import { t } from '../words/backup-stores';
+import { formatBytes, formatTime } from '../words/format';
+
+const API = '/nodes/{node}/backup-stores';
+const SERVER = '/nodes/{node}/backup-server';
+
+interface StoreProps {
+    node: string;
+    store: string;
+}
+
+const addressOf = (node: string, params: Record<string, string> = {}) =>
+    `/node/${node}/backup-stores?${new URLSearchParams(params)}`;
+
+function LastRun({ row, job }: { row: Row; job: string }) {
+    const status = toText(row[`${job}-status`]);
+    if (!status) return <span class="muted">{t('never')}</span>;
+    if (status === 'running') return <span>{t('running')}</span>;
+    const tone = status === 'OK' ? 'ok' : status.startsWith('WARNINGS') ? 'warn' : 'bad';
+    return <span class={tone}>{`${formatTime(Number(row[`${job}-time`]))} · ${status}`}</span>;
+}
+
+function Space({ row }: { row: Row }) {
+    if (row.error) return <span class="bad">{toText(row.error)}</span>;
+    return <>{t('usage', { used: formatBytes(Number(row.used)), total: formatBytes(Number(row.total)) })}</>;
+}
+
+function ServerForm({ node }: { node: string }) {
+    return (
+        <Loaded from={useFreshApi<Row>(`GET ${SERVER}`, { node })}>
+            {(server) => (
+                <FormPanel
+                    title={t('server')}
+                    method={`PUT ${SERVER}`}
+                    fixed={{ node }}
+                    current={toValues(server)}
+                    first={['address', 'port']}
+                    onClose={closePanel}
+                />
+            )}
+        </Loaded>
+    );
+}
+
+function storeActions(node: string): RowAction[] {
+    const task = (name: string, icon: IconName, label: string, first: string[] = []): RowAction => ({
+        name,
+        icon,
+        label,
+        form: (row) => ({
+            method: `POST ${API}/{store}/${name}`,
+            fixed: { node, store: toText(row.store) },
+            first,
+        }),
+    });
+    const details = ({ store, port, fingerprint }: Row) => <Answer data={{ store, port, fingerprint }} />;
+    return [
+        { name: 'connection', icon: 'lock', label: t('connection'), view: details },
+        task('connect', 'storage', t('connect'), ['storage']),
+        task('verify', 'check', t('verify'), ['ignore-verified']),
+        { ...task('prune', 'snapshot', t('prune'), ['prune-backups', 'dry-run']), note: t('pruneNote') },
+        task('gc', 'restart', t('collect')),
+    ];
+}
+
+function Stores({ node }: { node: string }) {
+    return (
+        <Section
+            title={t('stores')}
+            api={API}
+            id="store"
+            params={{ node }}
+            columns={[
+                'store',
+                'path',
+                { title: t('space'), cell: (row) => <Space row={row} /> },
+                { title: t('collection'), cell: (row) => <LastRun row={row} job="gc" />, minor: true },
+                { title: t('verification'), cell: (row) => <LastRun row={row} job="verify" />, minor: true },
+            ]}
+            first={['store', 'path', 'storage', 'verify-schedule', 'prune-schedule', 'prune-backups']}
+            empty={t('noStores')}
+            add={{ wait: true }}
+            link={(row) => addressOf(node, { store: toText(row.store) })}
+            remove={() => ({ verb: t('remove'), kept: [t('keepsFolder')] })}
+            actions={storeActions(node)}
+            panel={query.value.get('action') === 'server' && <ServerForm node={node} />}
+        >
+            <Button
+                refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}
+                onClick={() => openPanel({ action: 'server' })}
+            >
+                {t('server')}
+            </Button>
+        </Section>
+    );
+}
+
+function Snapshots({ node, store }: StoreProps) {
+    return (
+        <Section
+            title={t('snapshots')}
+            api={`${API}/{store}/snapshots`}
+            id="snapshot"
+            params={{ node, store }}
+            columns={[
+                'snapshot',
+                { title: t('verification'), cell: (row) => toText(row.verification) },
+                'size',
+                'owner',
+                'encrypted',
+                'protected',
+                'comment',
+            ]}
+            empty={t('noSnapshots')}
+        />
+    );
+}
+
+function Syncs({ node, store }: StoreProps) {
+    const method = `POST ${API}/{store}/sync/{id}/run`;
+    const form = (row: Row) => ({ method, fixed: { node, store, id: toText(row.id) } });
+    return (
+        <Section
+            title={t('syncs')}
+            api={`${API}/{store}/sync`}
+            id="id"
+            params={{ node, store }}
+            columns={[
+                'id',
+                'direction',
+                'remote',
+                'schedule',
+                { title: t('lastRun'), cell: (row) => <LastRun row={row} job="last" /> },
+            ]}
+            first={['id', 'remote', 'direction', 'schedule', 'remove-vanished']}
+            needs={[`/datastore/${store}`, 'Datastore.Allocate']}
+            empty={t('noSyncs')}
+            actions={[{ name: 'run', icon: 'play', label: t('run'), form }]}
+        />
+    );
+}
+
+export default function NodeBackupStores({ node }: { node: string }) {
+    const store = query.value.get('store');
+    if (!store) return <Stores node={node} />;
+    const showsSyncs = query.value.get('view') === 'sync';
+    return (
+        <>
+            <nav class="subtabs" aria-label={store}>
+                <a href={addressOf(node)}>{t('stores')}</a>
+                <a href={addressOf(node, { store })} aria-current={showsSyncs ? undefined : 'page'}>
+                    {`${store} · ${t('snapshots')}`}
+                </a>
+                <a
+                    href={addressOf(node, { store, view: 'sync' })}
+                    aria-current={showsSyncs ? 'page' : undefined}
+                >
+                    {t('syncs')}
+                </a>
+            </nav>
+            {showsSyncs ? <Syncs node={node} store={store} /> : <Snapshots node={node} store={store} />}
+        </>
+    );
+}

@@ -1,0 +1,314 @@
+/* Requests to the backup server; see request.h. */
+#include "core/store/request.h"
+
+#include <json-c/json.h>
+#include <string.h>
+#include <strings.h>
+
+#include "backup/format/snapshot.h"
+#include "pure/codec.h"
+#include "pure/number.h"
+
+enum { JSON_DEPTH_MAX = 4 };
+
+void backup_request_done(struct backup_request *request)
+{
+    json_object_put(request->params);
+    atl_arena_done(&request->arena);
+    *request = (struct backup_request){0};
+}
+
+/* Copies a text and undoes %XX. Returns NULL for a broken escape or a control byte. */
+static char *decode_percent(struct atl_arena *arena, const char *text, size_t length)
+{
+    char *copy = atl_arena_strndup(arena, text, length);
+    char *to = copy;
+    for (const char *from = copy; *from != '\0'; from++) {
+        int c = (unsigned char)*from;
+        if (c == '%') {
+            int high = atl_hex_value(from[1]);
+            int low = high < 0 ? -1 : atl_hex_value(from[2]);
+            c = low < 0 ? 0 : high * 16 + low;
+            from += low < 0 ? 0 : 2;
+        }
+        if (c < ' ' || c == 0x7f)
+            return NULL;
+        *to++ = (char)c;
+    }
+    *to = '\0';
+    return copy;
+}
+
+static enum atl_code read_target(struct backup_request *request, const char *target, struct atl_error *err)
+{
+    if (strncasecmp(target, "https://", 8) == 0)
+        target += 8 + strcspn(target + 8, "/?");
+    target += strspn(target, "/");
+    size_t length = strcspn(target, "?");
+    request->path = decode_percent(&request->arena, target, length);
+    request->query = atl_arena_strdup(&request->arena, target + length + (target[length] == '?'));
+    return request->path != NULL ? ATL_OK : atl_fail(err, ATL_E_INVALID, NULL, "bad request target");
+}
+
+static void read_authorization(struct backup_request *request, const char *value)
+{
+    static const char scheme[] = "PBSAPIToken";
+    size_t length = sizeof scheme - 1;
+    if (strncmp(value, scheme, length) != 0 || (value[length] != '=' && value[length] != ' '))
+        return;
+    char *token = decode_percent(&request->arena, value + length + 1, strlen(value + length + 1));
+    char *colon = token != NULL ? strchr(token, ':') : NULL;
+    if (colon != NULL) {
+        *colon = '=';
+        request->token = token;
+    }
+}
+
+static void read_cookies(struct backup_request *request, const char *value)
+{
+    static const char *const names[] = {"PBSAuthCookie=", "__Host-PBSAuthCookie="};
+    while (*value != '\0') {
+        size_t length = strcspn(value, ";");
+        for (size_t i = 0; i < ATL_COUNT(names); i++) {
+            size_t skip = strlen(names[i]);
+            if (strncmp(value, names[i], skip) == 0)
+                request->ticket = decode_percent(&request->arena, value + skip, length - skip);
+        }
+        value += length;
+        value += strspn(value, "; ");
+    }
+}
+
+static enum atl_code read_length(struct backup_request *request, const char *value, struct atl_error *err)
+{
+    if (request->has_length || value[strspn(value, "0123456789")] != '\0' ||
+        !atl_uint_from_text(value, &request->content_length))
+        return atl_fail(err, ATL_E_INVALID, NULL, "bad Content-Length");
+    request->has_length = true;
+    return ATL_OK;
+}
+
+enum atl_code backup_request_add_header(struct backup_request *request, const char *name, const char *value,
+                                        struct atl_error *err)
+{
+    const struct {
+        const char *name;
+        const char **text;
+    } plain[] = {{":method", &request->method},
+                 {"content-type", &request->content_type},
+                 {"upgrade", &request->upgrade},
+                 {"csrfpreventiontoken", &request->csrf}};
+    request->head_bytes += strlen(name) + strlen(value) + 1;
+    if (request->head_bytes > BACKUP_HEAD_BYTES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the headers are larger than 16 KiB");
+    for (size_t i = 0; i < ATL_COUNT(plain); i++)
+        if (strcasecmp(name, plain[i].name) == 0)
+            *plain[i].text = atl_arena_strdup(&request->arena, value);
+    if (strcmp(name, ":path") == 0)
+        return read_target(request, value, err);
+    if (strcasecmp(name, "content-length") == 0)
+        return read_length(request, value, err);
+    if (strcasecmp(name, "transfer-encoding") == 0)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "send Content-Length instead of Transfer-Encoding");
+    if (strcasecmp(name, "authorization") == 0)
+        read_authorization(request, value);
+    else if (strcasecmp(name, "cookie") == 0)
+        read_cookies(request, value);
+    else if (strcasecmp(name, "expect") == 0)
+        request->expects_continue = strcasecmp(value, "100-continue") == 0;
+    else if (strcasecmp(name, "connection") == 0 && strcasecmp(value, "close") == 0)
+        request->closes = true;
+    return ATL_OK;
+}
+
+/* Terminates and returns the next line. Returns NULL unless it ends in CR LF. */
+static char *take_line(char **rest)
+{
+    char *line = *rest;
+    char *end = line + strcspn(line, "\r\n");
+    if (end[0] != '\r' || end[1] != '\n')
+        return NULL;
+    *end = '\0';
+    *rest = end + 2;
+    return line;
+}
+
+static enum atl_code read_request_line(struct backup_request *request, char *line, struct atl_error *err)
+{
+    request->method = strsep(&line, " ");
+    const char *target = strsep(&line, " ");
+    if (line == NULL || (strcmp(line, "HTTP/1.1") != 0 && strcmp(line, "HTTP/1.0") != 0))
+        return atl_fail(err, ATL_E_INVALID, NULL, "bad request line");
+    request->closes = strcmp(line, "HTTP/1.0") == 0;
+    return read_target(request, target, err);
+}
+
+static enum atl_code read_header_line(struct backup_request *request, char *line, struct atl_error *err)
+{
+    size_t length = line != NULL ? strcspn(line, ": \t") : 0;
+    if (length == 0 || line[length] != ':')
+        return atl_fail(err, ATL_E_INVALID, NULL, "bad header line");
+    line[length] = '\0';
+    char *value = line + length + 1 + strspn(line + length + 1, " \t");
+    for (size_t end = strlen(value); end > 0 && (value[end - 1] == ' ' || value[end - 1] == '\t'); end--)
+        value[end - 1] = '\0';
+    return backup_request_add_header(request, line, value, err);
+}
+
+enum atl_code backup_request_parse_head(struct backup_request *request, const char *bytes, size_t size,
+                                        struct atl_error *err)
+{
+    if (size > BACKUP_HEAD_BYTES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the headers are larger than 16 KiB");
+    char *rest = atl_arena_alloc(&request->arena, size + 1);
+    memcpy(rest, bytes, size);
+    enum atl_code code = read_request_line(request, take_line(&rest), err);
+    while (code == ATL_OK && strcmp(rest, "\r\n") != 0)
+        code = read_header_line(request, take_line(&rest), err);
+    return code;
+}
+
+static enum atl_code add_form(struct backup_request *request, const char *text, size_t length,
+                              struct atl_error *err)
+{
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    enum atl_code code = atl_form_params(text, length, &request->arena, &params, &count, err);
+    for (size_t i = 0; code == ATL_OK && i < count; i++)
+        if (params[i].value != NULL)
+            json_object_object_add(request->params, params[i].name, json_object_new_string(params[i].value));
+    return code;
+}
+
+static struct json_object *parse_object(const struct atl_buf *body)
+{
+    struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
+    atl_assert(tokener != NULL);
+    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
+    struct json_object *object = json_tokener_parse_ex(tokener, body->data, (int)body->length);
+    json_tokener_free(tokener);
+    if (json_object_is_type(object, json_type_object))
+        return object;
+    json_object_put(object);
+    return NULL;
+}
+
+enum atl_code backup_request_read_params(struct backup_request *request, const struct atl_buf *body,
+                                         struct atl_error *err)
+{
+    bool has_body = body != NULL && body->length > 0;
+    if (has_body && body->length > BACKUP_PARAMS_BYTES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the parameters are larger than 2 MiB");
+    bool is_json = has_body && request->content_type != NULL &&
+                   strncasecmp(request->content_type, "application/json", 16) == 0;
+    request->params = is_json ? parse_object(body) : json_object_new_object();
+    if (request->params == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the body is not a JSON object");
+    enum atl_code code = has_body && !is_json ? add_form(request, body->data, body->length, err) : ATL_OK;
+    if (code == ATL_OK && request->query != NULL)
+        code = add_form(request, request->query, strlen(request->query), err);
+    return code;
+}
+
+static void record_fault(struct backup_request *request, const char *name, const char *why)
+{
+    if (request->fault.code == ATL_OK)
+        atl_fail(&request->fault, ATL_E_INVALID, name, "parameter '%s' %s", name, why);
+}
+
+const char *backup_param_text(struct backup_request *request, const char *name, const char *fallback)
+{
+    struct json_object *value = json_object_object_get(request->params, name);
+    if (value == NULL)
+        return fallback;
+    const char *text = json_object_get_string(value);
+    if (json_object_is_type(value, json_type_array) || json_object_is_type(value, json_type_object) ||
+        (json_object_is_type(value, json_type_string) &&
+         strlen(text) != (size_t)json_object_get_string_len(value))) {
+        record_fault(request, name, "must be a single value");
+        return fallback;
+    }
+    return atl_arena_strdup(&request->arena, text);
+}
+
+uint64_t backup_param_number(struct backup_request *request, const char *name, uint64_t fallback)
+{
+    const char *text = backup_param_text(request, name, NULL);
+    int64_t number = 0;
+    if (text == NULL)
+        return fallback;
+    if (atl_int_from_text(text, &number) && number >= 0)
+        return (uint64_t)number;
+    record_fault(request, name, "must be a number that is not negative");
+    return fallback;
+}
+
+bool backup_param_flag(struct backup_request *request, const char *name, bool fallback)
+{
+    const char *text = backup_param_text(request, name, NULL);
+    bool flag = fallback;
+    if (text != NULL && !atl_bool_from_text(text, &flag))
+        record_fault(request, name, "must be true or false");
+    return flag;
+}
+
+const char *backup_param_need_text(struct backup_request *request, const char *name)
+{
+    if (json_object_object_get(request->params, name) == NULL)
+        record_fault(request, name, "is missing");
+    return backup_param_text(request, name, "");
+}
+
+uint64_t backup_param_need_number(struct backup_request *request, const char *name)
+{
+    (void)backup_param_need_text(request, name);
+    return backup_param_number(request, name, 0);
+}
+
+struct atl_pbs_digest backup_param_need_digest(struct backup_request *request, const char *name)
+{
+    struct atl_pbs_digest digest = {0};
+    if (!atl_pbs_digest_from_text(backup_param_need_text(request, name), &digest))
+        record_fault(request, name, "must be 64 hexadecimal digits");
+    return digest;
+}
+
+const char *backup_param_namespace(struct backup_request *request, const char *name)
+{
+    const char *ns = backup_param_text(request, name, "");
+    if (atl_pbs_namespace_valid(ns))
+        return ns;
+    record_fault(request, name, "is not a valid namespace");
+    return "";
+}
+
+enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err)
+{
+    if (request->fault.code != ATL_OK && err != NULL)
+        *err = request->fault;
+    return request->fault.code;
+}
+
+int backup_status_of(enum atl_code code)
+{
+    switch (code) {
+    case ATL_OK:
+        return 200;
+    case ATL_E_UNAUTHENTICATED:
+        return 401;
+    case ATL_E_DENIED:
+        return 403;
+    case ATL_E_ABSENT:
+        return 404;
+    case ATL_E_IO:
+    case ATL_E_INTERNAL:
+        return 500;
+    case ATL_E_UNIMPLEMENTED:
+        return 501;
+    case ATL_E_UNAVAILABLE:
+    case ATL_E_DEADLINE:
+        return 503;
+    default:
+        return 400;
+    }
+}

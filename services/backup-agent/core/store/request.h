@@ -1,0 +1,59 @@
+/* A request to the backup server, in HTTP/1.1 or HTTP/2: its head, its credentials and its parameters. */
+#ifndef BACKUP_CORE_STORE_REQUEST_H
+#define BACKUP_CORE_STORE_REQUEST_H
+
+#include "backup/format/key.h"
+#include "pure/arena.h"
+
+enum { BACKUP_HEAD_BYTES_MAX = 16384, BACKUP_PARAMS_BYTES_MAX = 2 << 20 };
+
+struct json_object;
+
+/* An embedded value. All zero is an empty request. The texts live in the arena and may be NULL. */
+struct backup_request {
+    struct atl_arena arena;
+    const char *method;
+    const char *path; /* decoded, without leading slashes */
+    const char *query;
+    const char *content_type;
+    const char *upgrade;
+    const char *token; /* "admin@pve!ci=SECRET" */
+    const char *ticket;
+    const char *csrf;
+    uint64_t content_length;
+    bool has_length;
+    bool expects_continue;
+    bool closes;
+    size_t head_bytes;
+    struct json_object *params;
+    struct atl_error fault; /* the first fault that a backup_param_ function found */
+};
+
+void backup_request_done(struct backup_request *request);
+
+/* Adds a header, including :method and :path. Errors: INVALID, LIMIT, UNIMPLEMENTED. */
+ATL_MUST_CHECK enum atl_code backup_request_add_header(struct backup_request *request, const char *name,
+                                                       const char *value, struct atl_error *err);
+/* Parses the head of an HTTP/1.1 request, including the empty line at its end. Errors: as above. */
+ATL_MUST_CHECK enum atl_code backup_request_parse_head(struct backup_request *request, const char *bytes,
+                                                       size_t size, struct atl_error *err);
+/* Merges the query with a form or JSON body. `body` is NULL if it holds data. Errors: INVALID, LIMIT. */
+ATL_MUST_CHECK enum atl_code backup_request_read_params(struct backup_request *request,
+                                                        const struct atl_buf *body, struct atl_error *err);
+
+/*
+ * These functions return the fallback for a missing or invalid parameter. They record a fault for an invalid
+ * one; the `need` functions also do so for a missing one. Call backup_params_check() before using the values.
+ */
+const char *backup_param_text(struct backup_request *request, const char *name, const char *fallback);
+uint64_t backup_param_number(struct backup_request *request, const char *name, uint64_t fallback);
+bool backup_param_flag(struct backup_request *request, const char *name, bool fallback);
+const char *backup_param_need_text(struct backup_request *request, const char *name);
+uint64_t backup_param_need_number(struct backup_request *request, const char *name);
+struct atl_pbs_digest backup_param_need_digest(struct backup_request *request, const char *name);
+const char *backup_param_namespace(struct backup_request *request, const char *name); /* "" if missing */
+ATL_MUST_CHECK enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err);
+
+int backup_status_of(enum atl_code code);
+
+#endif

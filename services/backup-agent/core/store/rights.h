@@ -1,0 +1,26 @@
+/* What a user may do in the namespaces of a backup store. */
+#ifndef BACKUP_CORE_STORE_RIGHTS_H
+#define BACKUP_CORE_STORE_RIGHTS_H
+
+#include "atoll/datastore/v1/server.pb-c.h"
+#include "pure/acl.h"
+
+enum backup_right {
+    BACKUP_RIGHT_LIST = 1,  /* Datastore.Audit: list all groups */
+    BACKUP_RIGHT_WRITE = 2, /* Datastore.AllocateSpace: back up; list, read and annotate own groups */
+    BACKUP_RIGHT_ADMIN = 4, /* Datastore.Allocate: everything; it sets the other bits too */
+};
+
+/* Fills the grants of `admitted` from the rules at and below /datastore/STORE. False: there is no right. */
+bool backup_rights_collect(struct atl_subject *subject, Atoll__Datastore__V1__AdmittedStore *admitted,
+                           struct atl_arena *arena);
+
+/* Returns the bits of enum backup_right for a namespace. */
+unsigned int backup_rights_on(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns);
+
+/* Returns the part of `ns` below `parent` ("" if they are equal), or NULL if it lies elsewhere. */
+const char *backup_namespace_below(const char *ns, const char *parent);
+unsigned int backup_namespace_depth(const char *ns);
+const char *backup_namespace_join(const char *parent, const char *rest, struct atl_arena *arena);
+
+#endif

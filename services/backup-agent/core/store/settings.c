@@ -1,0 +1,113 @@
+/* The settings of stores and sync jobs; see settings.h. */
+#include "core/store/settings.h"
+
+#include <string.h>
+
+#include "core/store/filter.h"
+#include "core/store/rights.h"
+#include "pure/codec.h"
+#include "pure/retention.h"
+
+enum { STORES_MAX = 64 };
+
+Atoll__Datastore__V1__Store *backup_find_store(const Atoll__Datastore__V1__StoresFile *file, const char *name)
+{
+    for (size_t i = 0; i < file->n_stores; i++)
+        if (strcmp(file->stores[i]->store, name) == 0)
+            return file->stores[i];
+    return NULL;
+}
+
+Atoll__Datastore__V1__Sync *backup_find_sync(const Atoll__Datastore__V1__StoresFile *file, const char *store,
+                                             const char *id)
+{
+    for (size_t i = 0; i < file->n_syncs; i++)
+        if (strcmp(file->syncs[i]->store, store) == 0 && strcmp(file->syncs[i]->id, id) == 0)
+            return file->syncs[i];
+    return NULL;
+}
+
+enum atl_code backup_check_new_store(const Atoll__Datastore__V1__StoresFile *file,
+                                     const Atoll__Datastore__V1__Store *store, struct atl_error *err)
+{
+    if (backup_find_store(file, store->store) != NULL)
+        return atl_fail(err, ATL_E_EXISTS, "store", "backup store '%s' already exists", store->store);
+    if (file->n_stores >= STORES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "a node has at most %d backup stores", STORES_MAX);
+    for (size_t i = 0; i < file->n_stores; i++) {
+        const Atoll__Datastore__V1__Store *other = file->stores[i];
+        if (backup_namespace_below(other->path, store->path) != NULL ||
+            backup_namespace_below(store->path, other->path) != NULL)
+            return atl_fail(err, ATL_E_EXISTS, "path", "'%s' overlaps the folder of backup store '%s'",
+                            store->path, other->store);
+    }
+    return backup_check_settings(store->settings, err);
+}
+
+static enum atl_code check_schedule(const char *text, const char *field, struct atl_error *err)
+{
+    struct atl_calendar calendar;
+    struct atl_error why = {0};
+    if (text == NULL || atl_calendar_parse(text, &calendar, &why) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, field, "%s", why.text);
+}
+
+enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settings, struct atl_error *err)
+{
+    struct atl_retention retention;
+    if (settings == NULL)
+        return ATL_OK;
+    enum atl_code code = check_schedule(settings->gc_schedule, "gc-schedule", err);
+    if (code == ATL_OK)
+        code = check_schedule(settings->verify_schedule, "verify-schedule", err);
+    if (code == ATL_OK)
+        code = check_schedule(settings->prune_schedule, "prune-schedule", err);
+    if (code == ATL_OK)
+        code = atl_retention_parse(settings->prune_backups, &retention, err);
+    if (code == ATL_OK && settings->prune_schedule != NULL && settings->prune_backups == NULL)
+        code = atl_fail(err, ATL_E_INVALID, "prune-backups", "prune-schedule needs prune-backups");
+    return code;
+}
+
+enum atl_code backup_check_sync(const Atoll__Datastore__V1__SyncSettings *settings, struct atl_error *err)
+{
+    bool passes = false;
+    if (settings == NULL)
+        return ATL_OK;
+    enum atl_code code = check_schedule(settings->schedule, "schedule", err);
+    return code == ATL_OK ? backup_filter_apply(settings->group_filter, "vm/100", &passes, err) : code;
+}
+
+static bool is_setting(const struct atl_message *table, const char *name)
+{
+    for (size_t i = 0; i < table->count; i++)
+        if (strcmp(table->fields[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCMessage *settings,
+                                     const ProtobufCMessage *given, const char *deleted,
+                                     struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_list names = atl_list_from_text(deleted, arena);
+    for (size_t i = 0; i < names.count; i++) {
+        if (!is_setting(table, names.items[i]))
+            return atl_fail(err, ATL_E_INVALID, "delete", "there is no setting '%s'", names.items[i]);
+        if (given != NULL && atl_message_given(table, given, names.items[i]))
+            return atl_fail(err, ATL_E_INVALID, "delete", "cannot both set and delete '%s'", names.items[i]);
+        (void)atl_message_clear(table, settings, names.items[i]);
+    }
+    if (given != NULL)
+        atl_message_merge(table, settings, given, arena);
+    return ATL_OK;
+}
+
+bool backup_is_due(const char *schedule, int64_t since, int64_t now, atl_zone_fn *zone)
+{
+    struct atl_calendar calendar;
+    int64_t next = 0;
+    return schedule != NULL && atl_calendar_parse(schedule, &calendar, NULL) == ATL_OK &&
+           atl_calendar_next(&calendar, since, zone, &next) && next <= now;
+}

@@ -1,0 +1,36 @@
+/* The settings of stores and sync jobs: their checks, their changes, and when their jobs are due. */
+#ifndef BACKUP_CORE_STORE_SETTINGS_H
+#define BACKUP_CORE_STORE_SETTINGS_H
+
+#include "atoll/datastore/v1/server.pb-c.h"
+#include "pure/calendar.h"
+#include "pure/contract.h"
+
+struct atl_arena;
+
+/* Both return NULL if there is none. */
+Atoll__Datastore__V1__Store *backup_find_store(const Atoll__Datastore__V1__StoresFile *file,
+                                               const char *name);
+Atoll__Datastore__V1__Sync *backup_find_sync(const Atoll__Datastore__V1__StoresFile *file, const char *store,
+                                             const char *id);
+
+/* Errors: EXISTS the name or the folder is taken; LIMIT; INVALID. */
+ATL_MUST_CHECK enum atl_code backup_check_new_store(const Atoll__Datastore__V1__StoresFile *file,
+                                                    const Atoll__Datastore__V1__Store *store,
+                                                    struct atl_error *err);
+/* The settings may be NULL. Errors: INVALID. */
+ATL_MUST_CHECK enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settings,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_check_sync(const Atoll__Datastore__V1__SyncSettings *settings,
+                                               struct atl_error *err);
+
+/* Clears the fields that `deleted` lists, then copies those of `given`. Both may be NULL. Errors: INVALID. */
+ATL_MUST_CHECK enum atl_code backup_change_settings(const struct atl_message *table,
+                                                    ProtobufCMessage *settings, const ProtobufCMessage *given,
+                                                    const char *deleted, struct atl_arena *arena,
+                                                    struct atl_error *err);
+
+/* True if the schedule (may be NULL) has an event after `since` and not after `now`. */
+bool backup_is_due(const char *schedule, int64_t since, int64_t now, atl_zone_fn *zone);
+
+#endif

@@ -1,0 +1,93 @@
+/* The plan of a sync job; see sync_plan.h. */
+#include "core/store/sync_plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/store/filter.h"
+
+static int compare_groups(const struct backup_sync_entry *left, const struct backup_sync_entry *right)
+{
+    int order = strcmp(left->snapshot.type, right->snapshot.type);
+    return order != 0 ? order : strcmp(left->snapshot.id, right->snapshot.id);
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    const struct backup_sync_entry *left = a;
+    const struct backup_sync_entry *right = b;
+    int order = compare_groups(left, right);
+    if (order != 0)
+        return order;
+    return left->snapshot.time < right->snapshot.time ? -1 : left->snapshot.time > right->snapshot.time;
+}
+
+/* Cuts the entries of one group off the front of a list. */
+static struct backup_sync_list take_group(struct backup_sync_list *list,
+                                          const struct backup_sync_entry *group)
+{
+    struct backup_sync_list taken = {.items = list->items};
+    while (list->count > 0 && compare_groups(list->items, group) == 0) {
+        taken.count++;
+        list->items++;
+        list->count--;
+    }
+    return taken;
+}
+
+/* A group accepts only snapshots that are newer than its last one. */
+static void plan_copies(const Atoll__Datastore__V1__SyncSettings *settings, struct backup_sync_list source,
+                        struct backup_sync_list target)
+{
+    int64_t newest = -1;
+    for (size_t i = 0; i < target.count; i++)
+        newest = target.items[i].finished ? target.items[i].snapshot.time : newest;
+    bool is_own = target.count == 0 || target.items[0].is_own;
+    size_t wanted = settings->has_transfer_last ? settings->transfer_last : SIZE_MAX;
+    for (size_t i = source.count; i > 0 && wanted > 0 && source.items[i - 1].snapshot.time > newest; i--) {
+        struct backup_sync_entry *entry = &source.items[i - 1];
+        if (!entry->finished || entry->failed || (settings->verified_only && !entry->passed) ||
+            (settings->encrypted_only && !entry->encrypted))
+            continue;
+        entry->action = is_own ? BACKUP_SYNC_COPY : BACKUP_SYNC_BLOCKED;
+        wanted--;
+    }
+}
+
+static void plan_removals(struct backup_sync_list source, struct backup_sync_list target)
+{
+    for (size_t i = 0; i < target.count; i++) {
+        struct backup_sync_entry *entry = &target.items[i];
+        if (entry->is_own && entry->finished && !entry->is_protected &&
+            (source.count == 0 ||
+             bsearch(entry, source.items, source.count, sizeof *entry, compare_entries) == NULL))
+            entry->action = BACKUP_SYNC_REMOVE;
+    }
+}
+
+enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *settings,
+                               struct backup_sync_list source, struct backup_sync_list target,
+                               struct atl_error *err)
+{
+    if (source.count > 0)
+        qsort(source.items, source.count, sizeof *source.items, compare_entries);
+    if (target.count > 0)
+        qsort(target.items, target.count, sizeof *target.items, compare_entries);
+    while (source.count > 0 || target.count > 0) {
+        bool is_in_source =
+            target.count == 0 || (source.count > 0 && compare_groups(source.items, target.items) <= 0);
+        const struct backup_sync_entry *first = is_in_source ? source.items : target.items;
+        ATL_FREE_AT_EXIT char *group = atl_format("%s/%s", first->snapshot.type, first->snapshot.id);
+        struct backup_sync_list from = take_group(&source, first);
+        struct backup_sync_list to = take_group(&target, first);
+        bool passes = false;
+        enum atl_code code = backup_filter_apply(settings->group_filter, group, &passes, err);
+        if (code != ATL_OK)
+            return code;
+        if (passes)
+            plan_copies(settings, from, to);
+        if (passes && settings->remove_vanished)
+            plan_removals(from, to);
+    }
+    return ATL_OK;
+}

@@ -1,0 +1,32 @@
+/* Decides which snapshots of one namespace a sync job copies and removes. */
+#ifndef BACKUP_CORE_STORE_SYNC_PLAN_H
+#define BACKUP_CORE_STORE_SYNC_PLAN_H
+
+#include "atoll/datastore/v1/datastore.pb-c.h"
+#include "backup/format/snapshot.h"
+
+enum backup_sync_action {
+    BACKUP_SYNC_NOTHING,
+    BACKUP_SYNC_COPY,    /* in the source */
+    BACKUP_SYNC_BLOCKED, /* in the source: it is due, but the target's group belongs to another owner */
+    BACKUP_SYNC_REMOVE,  /* in the target */
+};
+
+struct backup_sync_entry {
+    struct atl_pbs_snapshot snapshot;
+    bool finished, is_protected, encrypted, passed, failed;
+    bool is_own; /* in the target: the job owns the group */
+    enum backup_sync_action action;
+};
+
+struct backup_sync_list {
+    struct backup_sync_entry *items;
+    size_t count;
+};
+
+/* Sorts both lists by group, oldest first, and sets the actions. Errors: INVALID the group filter. */
+ATL_MUST_CHECK enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *settings,
+                                              struct backup_sync_list source, struct backup_sync_list target,
+                                              struct atl_error *err);
+
+#endif

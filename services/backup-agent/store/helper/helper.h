@@ -1,0 +1,21 @@
+/* The parts of atoll-backup-store that run tasks and answer the agent's queries. */
+#ifndef BACKUP_STORE_HELPER_H
+#define BACKUP_STORE_HELPER_H
+
+#include "atoll/datastore/v1/server.pb-c.h"
+#include "store/work/work.h"
+#include "task/task.h"
+
+atl_task_fn backup_run_task;
+
+ATL_MUST_CHECK enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                                struct atl_arena *arena, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                                 struct atl_arena *arena, struct atl_error *err);
+
+/* Both write a packed answer to standard output: ListReply with one entry for each path, or SnapshotsReply.
+ */
+ATL_MUST_CHECK enum atl_code backup_print_usage(char *const *paths, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err);
+
+#endif

@@ -1,0 +1,82 @@
+/* Answers the agent's questions about the folders of stores. */
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "core/store/marks.h"
+#include "store/helper/helper.h"
+
+static enum atl_code print_message(const ProtobufCMessage *message, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT uint8_t *bytes = atl_alloc0(protobuf_c_message_get_packed_size(message) + 1);
+    if (!atl_write_all(STDOUT_FILENO, bytes, protobuf_c_message_pack(message, bytes)))
+        return backup_fail_errno(err, "write to", "standard output");
+    return ATL_OK;
+}
+
+enum atl_code backup_print_usage(char *const *paths, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Datastore__V1__ListReply reply = pb_datastore_list_reply();
+    for (; *paths != NULL; paths++) {
+        BACKUP_STORE_AT_EXIT struct backup_store store = {0};
+        Atoll__Datastore__V1__Store *row = pb_datastore_store_new(&arena);
+        struct backup_usage usage;
+        struct atl_error error = {0};
+        pb_datastore_list_reply_add_entry(&reply, &arena, NULL, row);
+        if (backup_store_init(&store, *paths, &error) != ATL_OK ||
+            backup_store_usage(&store, &usage, &error) != ATL_OK) {
+            pb_datastore_store_copy_error(row, &arena, error.text);
+            continue;
+        }
+        pb_datastore_store_set_total(row, usage.total_bytes);
+        pb_datastore_store_set_used(row, usage.used_bytes);
+        pb_datastore_store_set_avail(row, usage.available_bytes);
+    }
+    return print_message(&reply.base, err);
+}
+
+static Atoll__Datastore__V1__Snapshot *describe_snapshot(const struct backup_store *store,
+                                                         const struct backup_ref *ref,
+                                                         struct atl_arena *arena)
+{
+    ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
+    ATL_FREE_AT_EXIT char *path = backup_snapshot_path(ref, NULL);
+    Atoll__Datastore__V1__Snapshot *row = pb_datastore_snapshot_new(arena);
+    pb_datastore_snapshot_copy_snapshot(row, arena, path);
+    pb_datastore_snapshot_set_ns(row, ref->ns);
+    pb_datastore_snapshot_set_time(row, ref->snapshot.time);
+    pb_datastore_snapshot_set_protected(row, backup_snapshot_is_protected(store, ref));
+    row->group = atl_arena_format(arena, "%s/%s", ref->snapshot.type, ref->snapshot.id);
+    if (backup_snapshot_read_manifest(store, ref, &manifest, NULL) != ATL_OK)
+        return row;
+    struct backup_marks marks = backup_marks_read(&manifest);
+    pb_datastore_snapshot_set_size(row, marks.size);
+    pb_datastore_snapshot_set_encrypted(row, marks.encrypted);
+    if (marks.verify_state[0] != '\0')
+        pb_datastore_snapshot_copy_verification(row, arena, marks.verify_state);
+    if (marks.notes[0] != '\0')
+        row->comment = atl_arena_strndup(arena, marks.notes, strcspn(marks.notes, "\n"));
+    return row;
+}
+
+enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct backup_scope all = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
+    Atoll__Datastore__V1__SnapshotsReply reply = pb_datastore_snapshots_reply();
+    struct backup_refs groups;
+    size_t capacity = 0;
+    enum atl_code code = backup_group_list(store, &all, &arena, &groups, err);
+    for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
+        const char *owner = backup_group_read(store, &groups.items[i], "owner", &arena);
+        struct backup_refs snapshots;
+        code = backup_snapshot_list(store, &groups.items[i], &arena, &snapshots, err);
+        for (size_t k = 0; k < snapshots.count; k++) {
+            Atoll__Datastore__V1__Snapshot *row = describe_snapshot(store, &snapshots.items[k], &arena);
+            pb_datastore_snapshot_set_owner(row, owner);
+            pb_datastore_snapshots_reply_add_entry(&reply, &arena, &capacity, row);
+        }
+    }
+    return code == ATL_OK ? print_message(&reply.base, err) : code;
+}

@@ -1,0 +1,102 @@
+/* Runs the task of a job. */
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/place.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "pure/codec.h"
+#include "store/helper/helper.h"
+#include "store/state.h"
+#include "store/sync/sync.h"
+
+enum { DAY_SECONDS = 86400, ANY_VMID = 100 };
+
+static struct backup_scope scope_of(const Atoll__Datastore__V1__Scope *given)
+{
+    struct backup_scope scope = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
+    if (given == NULL)
+        return scope;
+    scope.ns = given->ns != NULL ? given->ns : "";
+    scope.max_depth = given->has_max_depth ? given->max_depth : scope.max_depth;
+    scope.type = given->backup_type;
+    scope.id = given->backup_id;
+    return scope;
+}
+
+static enum atl_code run_verify(const struct backup_work *work,
+                                const Atoll__Datastore__V1__VerifyRequest *params, struct atl_error *err)
+{
+    struct backup_verify verify = {.scope = scope_of(params->scope),
+                                   .time = params->backup_time,
+                                   .skip_passed = params->ignore_verified};
+    if (params->has_outdated_after)
+        verify.passed_since = atl_clock_wall_seconds() - (int64_t)params->outdated_after * DAY_SECONDS + 1;
+    return backup_verify(work, &verify, err);
+}
+
+static enum atl_code run_prune(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
+                               struct atl_error *err)
+{
+    const struct backup_scope scope = scope_of(job->prune->scope);
+    const char *text = job->prune->prune_backups;
+    struct atl_retention retention;
+    enum atl_code code =
+        atl_retention_parse(text != NULL ? text : job->store->settings->prune_backups, &retention, err);
+    return code == ATL_OK ? backup_prune(work, &scope, &retention, job->prune->dry_run, err) : code;
+}
+
+/* The place of any new backup on the storage tells the server and the account. */
+static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datastore__V1__Sync *sync,
+                              struct atl_arena *arena, struct atl_error *err)
+{
+    Atoll__Backup__V1__PlanRequest plan = pb_backup_plan_request();
+    const ProtobufCMessage *output = NULL;
+    plan.storage = sync->remote;
+    plan.vmid = ANY_VMID;
+    plan.time = atl_clock_wall_seconds();
+    pb_backup_plan_request_set_kind(&plan, "qemu");
+    enum atl_code code =
+        atl_task_call(work->task, &atl_rpc_backup_v1_BackupPlaces_Plan, &plan.base, 0, arena, &output, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Backup__V1__Repository *remote =
+        ((const Atoll__Backup__V1__BackupPlace *)output)->repository;
+    if (remote == NULL)
+        return atl_fail(err, ATL_E_INVALID, "remote", "storage '%s' is not of type pbs", sync->remote);
+    const struct atl_pbs_repository repository = {.server = remote->server,
+                                                  .port = (uint16_t)remote->port,
+                                                  .datastore = remote->datastore,
+                                                  .ns = remote->namespace_,
+                                                  .username = remote->username,
+                                                  .password = remote->password,
+                                                  .fingerprint = remote->fingerprint};
+    return backup_sync(work, sync, &repository, err);
+}
+
+enum atl_code backup_run_task(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    BACKUP_STORE_AT_EXIT struct backup_store store = {0};
+    const struct backup_work work = {.store = &store, .task = task};
+    const char *type = atl_task_parts(task)->type;
+    Atoll__Datastore__V1__Job *job = (void *)atl_unpack(&atl_msg_datastore_v1_Job, spec, size, &arena);
+    if (job == NULL)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "the input of the task is damaged");
+    if (strcmp(type, BACKUP_TASK_CREATE) == 0)
+        return backup_task_create(task, job, &arena, err);
+    if (strcmp(type, BACKUP_TASK_CONNECT) == 0)
+        return backup_task_connect(task, job, &arena, err);
+    store.garbage_marker =
+        atl_arena_format(&arena, BACKUP_GARBAGE_FILE, atl_task_state_dir(task), job->store->store);
+    enum atl_code code = backup_store_init(&store, job->store->path, err);
+    if (code != ATL_OK)
+        return code;
+    if (job->sync != NULL)
+        return run_sync(&work, job->sync, &arena, err);
+    if (job->verify != NULL)
+        return run_verify(&work, job->verify, err);
+    if (job->prune != NULL)
+        return run_prune(&work, job, err);
+    (void)unlink(store.garbage_marker);
+    return backup_collect(&work, err);
+}

@@ -1,0 +1,145 @@
+/* Creates a store, and the account and the storage that use it. */
+#include <string.h>
+
+#include "atoll/access/v1/access.msg.h"
+#include "atoll/backup/v1/place.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
+#include "pure/codec.h"
+#include "store/helper/helper.h"
+
+#define ACCOUNT_COMMENT "Account of the storages that use a backup store."
+
+struct setup {
+    struct atl_task *task;
+    const Atoll__Datastore__V1__Job *job;
+    struct atl_arena *arena;
+    const char *user;
+    const ProtobufCMessage *output; /* of the last call */
+};
+
+/* Calls a method with the rights of the user who started the task. Parameters without a value are left out.
+ */
+static enum atl_code call_as_user(struct setup *setup, const struct atl_rpc *rpc,
+                                  const struct atl_param *params, size_t count, struct atl_error *err)
+{
+    const struct atl_call_options options = {.assertion = setup->job->assertion.data,
+                                             .assertion_size = setup->job->assertion.len,
+                                             .task = atl_task_upid(setup->task)};
+    struct atl_errors *errors = atl_arena_new(setup->arena, struct atl_errors);
+    ProtobufCMessage *input = NULL;
+    struct atl_bus *bus = NULL;
+    if (atl_params_decode(rpc->input, params, count, setup->arena, &input, errors) != ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
+    enum atl_code code = atl_task_bus(setup->task, &bus, err);
+    return code == ATL_OK ? atl_bus_call_wait(bus, rpc, input, &options, setup->arena, &setup->output, err)
+                          : code;
+}
+
+static enum atl_code check_storage_is_new(struct setup *setup, struct atl_error *err)
+{
+    const struct atl_param name = {"storage", setup->job->storage};
+    enum atl_code code = call_as_user(setup, &atl_rpc_storage_v1_Storage_Get, &name, 1, err);
+    if (code == ATL_OK)
+        return atl_fail(err, ATL_E_EXISTS, "storage", "storage '%s' already exists", name.value);
+    return code == ATL_E_ABSENT ? ATL_OK : code;
+}
+
+/* The user has no password. An unrelated user of the same name must not get the store. */
+static enum atl_code make_user(struct setup *setup, struct atl_error *err)
+{
+    const struct atl_param user[] = {{"userid", setup->user}, {"comment", ACCOUNT_COMMENT}};
+    const struct atl_param rule[] = {
+        {"path", atl_arena_format(setup->arena, "/datastore/%s", setup->job->store->store)},
+        {"users", setup->user},
+        {"roles", "PVEDatastoreAdmin"}};
+    enum atl_code code = call_as_user(setup, &atl_rpc_access_v1_Access_GetUser, user, 1, err);
+    if (code == ATL_E_ABSENT) {
+        code = call_as_user(setup, &atl_rpc_access_v1_Access_CreateUser, user, ATL_COUNT(user), err);
+    } else if (code == ATL_OK) {
+        const char *comment = ((const Atoll__Access__V1__GetUserReply *)setup->output)->comment;
+        if (comment == NULL || strcmp(comment, ACCOUNT_COMMENT) != 0)
+            code = atl_fail(err, ATL_E_EXISTS, NULL, "user '%s' already exists for another purpose",
+                            setup->user);
+    }
+    return code == ATL_OK
+               ? call_as_user(setup, &atl_rpc_access_v1_Access_UpdateAcl, rule, ATL_COUNT(rule), err)
+               : code;
+}
+
+static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__CreateTokenReply *token,
+                                  struct atl_error *err)
+{
+    const Atoll__Datastore__V1__Job *job = setup->job;
+    const char *server = job->server != NULL ? job->server : "127.0.0.1";
+    bool is_local = strncmp(server, "127.", 4) == 0 || strcmp(server, "::1") == 0;
+    const struct atl_param params[] = {{"storage", job->storage},
+                                       {"type", "pbs"},
+                                       {"server", server},
+                                       {"port", atl_arena_format(setup->arena, "%" PRIu32, job->port)},
+                                       {"datastore", job->store->store},
+                                       {"fingerprint", job->fingerprint},
+                                       {"username", token->full_tokenid},
+                                       {"password", token->value},
+                                       {"nodes", is_local ? atl_task_node(setup->task) : NULL}};
+    enum atl_code code =
+        call_as_user(setup, &atl_rpc_storage_v1_Storage_Create, params, ATL_COUNT(params), err);
+    if (code == ATL_OK)
+        atl_task_log(setup->task, "storage '%s' uses the store at %s, with the API token %s", job->storage,
+                     server, token->full_tokenid);
+    return code;
+}
+
+enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                  struct atl_arena *arena, struct atl_error *err)
+{
+    struct setup setup = {.task = task, .job = job, .arena = arena};
+    setup.user = atl_arena_format(arena, "store-%s@pve", job->store->store);
+    const struct atl_param token[] = {{"userid", setup.user}, {"tokenid", job->storage}, {"privsep", "0"}};
+    enum atl_code code = check_storage_is_new(&setup, err);
+    if (code == ATL_OK)
+        code = make_user(&setup, err);
+    if (code != ATL_OK)
+        return code;
+    /* A removed storage of this name has left its token. */
+    (void)call_as_user(&setup, &atl_rpc_access_v1_Access_DeleteToken, token, 2, NULL);
+    code = call_as_user(&setup, &atl_rpc_access_v1_Access_CreateToken, token, ATL_COUNT(token), err);
+    if (code != ATL_OK)
+        return code;
+    code = make_storage(&setup, (const void *)setup.output, err);
+    if (code != ATL_OK && check_storage_is_new(&setup, NULL) == ATL_OK)
+        (void)call_as_user(&setup, &atl_rpc_access_v1_Access_DeleteToken, token, 2, NULL);
+    return code;
+}
+
+enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                 struct atl_arena *arena, struct atl_error *err)
+{
+    struct setup setup = {.task = task, .job = job, .arena = arena};
+    Atoll__Backup__V1__GiveFolderRequest folder = pb_backup_give_folder_request();
+    const ProtobufCMessage *output = NULL;
+    folder.path = job->store->path;
+    enum atl_code code = job->storage != NULL ? check_storage_is_new(&setup, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = atl_task_call(task, &atl_rpc_backup_v1_BackupPlaces_GiveFolder, &folder.base, 0, arena,
+                             &output, err);
+    if (code == ATL_OK)
+        code = backup_store_create(folder.path, err);
+    if (code == ATL_OK)
+        code = atl_task_call(task, &atl_rpc_datastore_v1_StoreServer_AddStore, &job->store->base, 0, arena,
+                             &output, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Datastore__V1__Server *server = (const void *)output;
+    atl_task_log(task, "backup store '%s' is ready in %s, on port %" PRIu32, job->store->store, folder.path,
+                 server->listen->port);
+    atl_task_log(task, "fingerprint: %s", server->fingerprint);
+    job->fingerprint = server->fingerprint;
+    job->port = server->listen->port;
+    struct atl_error why = {0};
+    if (job->storage == NULL || backup_task_connect(task, job, arena, &why) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, why.code, NULL,
+                    "the store is ready, but storage '%s' is not: %s. Retry with 'atoll datastore connect'",
+                    job->storage, why.text);
+}

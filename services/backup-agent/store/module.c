@@ -1,0 +1,183 @@
+/* Opens the store module, and keeps its file stores.json. */
+#include "store/module.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "io/fs.h"
+#include "io/log.h"
+#include "pure/codec.h"
+#include "store/stores.h"
+
+#define TICK (2 * ATL_SECOND)
+
+enum { FILE_BYTES_MAX = 16 << 20 };
+
+static Atoll__Datastore__V1__StoresFile *copy_file(const Atoll__Datastore__V1__StoresFile *file,
+                                                   struct atl_arena *arena)
+{
+    ATL_FREE_AT_EXIT uint8_t *bytes = atl_alloc0(protobuf_c_message_get_packed_size(&file->base) + 1);
+    size_t size = protobuf_c_message_pack(&file->base, bytes);
+    Atoll__Datastore__V1__StoresFile *copy =
+        (void *)atl_unpack(&atl_msg_datastore_v1_StoresFile, bytes, size, arena);
+    atl_assert(copy != NULL);
+    for (size_t i = 0; i < copy->n_stores; i++)
+        if (copy->stores[i]->settings == NULL)
+            copy->stores[i]->settings = pb_datastore_settings_new(arena);
+    for (size_t i = 0; i < copy->n_syncs; i++)
+        if (copy->syncs[i]->settings == NULL)
+            copy->syncs[i]->settings = pb_datastore_sync_settings_new(arena);
+    if (copy->listen == NULL)
+        copy->listen = pb_datastore_listen_new(arena);
+    return copy;
+}
+
+Atoll__Datastore__V1__StoresFile *backup_stores_draft(const struct backup_stores *stores,
+                                                      struct atl_arena *arena)
+{
+    return copy_file(stores->file, arena);
+}
+
+/* A node without a store has no timer, and wakes up for nothing. */
+static void adopt_file(struct backup_stores *stores, const Atoll__Datastore__V1__StoresFile *file)
+{
+    struct atl_arena arena = {0};
+    stores->file = copy_file(file, &arena);
+    atl_arena_done(&stores->arena);
+    stores->arena = arena;
+    if (stores->file->n_stores == 0)
+        atl_timer_free(ATL_STEAL(stores->timer));
+    else if (stores->timer == NULL)
+        stores->timer = atl_loop_timer(stores->agent->loop, TICK, TICK, backup_schedule_tick, stores);
+}
+
+static enum atl_code write_file(const struct backup_stores *stores,
+                                const Atoll__Datastore__V1__StoresFile *file, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format(BACKUP_STORES_FILE, stores->agent->program->state_dir);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
+    if (stores->file_error.code != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s", stores->file_error.text);
+    atl_json_encode(&atl_msg_datastore_v1_StoresFile, &file->base, &text, NULL);
+    atl_buf_char(&text, '\n');
+    return atl_fs_replace(path, text.data, text.length, &options, err);
+}
+
+enum atl_code backup_stores_save(struct backup_stores *stores, const Atoll__Datastore__V1__StoresFile *draft,
+                                 struct atl_error *err)
+{
+    enum atl_code code = write_file(stores, draft, err);
+    if (code == ATL_OK)
+        adopt_file(stores, draft);
+    return code;
+}
+
+void backup_stores_answer(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__StoresFile *draft, struct atl_error *error)
+{
+    Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    bool is_saved = error->code == ATL_OK && backup_stores_save(stores, draft, error) == ATL_OK;
+    backup_listener_follow(stores);
+    if (is_saved)
+        atl_request_reply(request, &nothing.base);
+    else
+        atl_request_fail(request, error, NULL);
+}
+
+Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__StoresFile *file,
+                                                struct atl_request *request, const char *name)
+{
+    Atoll__Datastore__V1__Store *store = backup_find_store(file, name);
+    if (store == NULL) {
+        struct atl_error error = {0};
+        atl_fail(&error, ATL_E_ABSENT, "store", "backup store '%s' does not exist on this node", name);
+        atl_request_fail(request, &error, NULL);
+    }
+    return store;
+}
+
+static bool is_complete(const Atoll__Datastore__V1__StoresFile *file)
+{
+    for (size_t i = 0; i < file->n_stores; i++)
+        if (file->stores[i]->store == NULL || file->stores[i]->path == NULL)
+            return false;
+    for (size_t i = 0; i < file->n_syncs; i++) {
+        const Atoll__Datastore__V1__Sync *sync = file->syncs[i];
+        if (sync->id == NULL || sync->store == NULL || sync->remote == NULL || sync->direction == NULL ||
+            sync->owner == NULL || backup_find_store(file, sync->store) == NULL)
+            return false;
+    }
+    return true;
+}
+
+/* A damaged file must not stop the other modules, and must not be overwritten. */
+static void load_file(struct backup_stores *stores)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format(BACKUP_STORES_FILE, stores->agent->program->state_dir);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ProtobufCMessage *message = NULL;
+    struct atl_error why = {0};
+    enum atl_code code = atl_fs_read(path, FILE_BYTES_MAX, NULL, &text, &why);
+    if (code == ATL_OK)
+        code =
+            atl_json_decode(&atl_msg_datastore_v1_StoresFile, text.data, text.length, &arena, &message, &why);
+    if (code == ATL_OK && !is_complete((const void *)message))
+        code = atl_fail(&why, ATL_E_INVALID, NULL, "an entry is incomplete");
+    adopt_file(stores, code == ATL_OK ? (void *)message : pb_datastore_stores_file_new(&arena));
+    if (code == ATL_OK || code == ATL_E_ABSENT)
+        return;
+    atl_fail(&stores->file_error, ATL_E_STATE, NULL,
+             "cannot read '%s' (%s); repair it and restart backup-agent", path, why.text);
+    atl_log(ATL_ERROR, "stores-unreadable", "%s", stores->file_error.text);
+}
+
+static char *find_program(void)
+{
+    char self[PATH_MAX] = "";
+    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    if (slash == NULL)
+        return atl_strdup("/usr/libexec/atoll/atoll-backup-store");
+    return atl_format("%.*s/atoll-backup-store", (int)(slash - self), self);
+}
+
+static enum atl_code store_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
+{
+    (void)err;
+    struct backup_stores *stores = atl_new0(struct backup_stores);
+    stores->agent = agent;
+    stores->program = find_program();
+    load_file(stores);
+    backup_listener_follow(stores);
+    backup_serve_stores(stores);
+    backup_serve_store_server(stores);
+    *ret_self = stores;
+    return ATL_OK;
+}
+
+static void store_close(void *self)
+{
+    struct backup_stores *stores = self;
+    atl_timer_free(stores->timer);
+    backup_queries_done(stores);
+    backup_schedule_done(stores);
+    backup_listener_free(stores->listener);
+    atl_arena_done(&stores->arena);
+    free(stores->program);
+    free(stores);
+}
+
+static const char *store_task_program(void *self, const char *type)
+{
+    const struct backup_stores *stores = self;
+    return strncmp(type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) == 0 ? stores->program : NULL;
+}
+
+const struct backup_module backup_store_module = {
+    .open = store_open, .close = store_close, .task_program = store_task_program};

@@ -1,0 +1,160 @@
+/* The methods that read a store's folder. atoll-backup-store does that, because a disk can hang. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "io/process.h"
+#include "pure/codec.h"
+#include "store/stores.h"
+
+#define USAGE_TIMEOUT     (15 * ATL_SECOND)
+#define SNAPSHOTS_TIMEOUT (25 * ATL_SECOND)
+
+enum { QUERIES_MAX = 16 };
+
+struct backup_query { /* lives as long as the request */
+    struct backup_query *next;
+    struct backup_stores *stores;
+    struct atl_request *request;
+    struct atl_process *process;
+    Atoll__Datastore__V1__ListReply list; /* the stores whose usage is wanted; empty for snapshots */
+};
+
+void backup_queries_done(struct backup_stores *stores)
+{
+    for (struct backup_query *query = stores->queries; query != NULL; query = query->next)
+        atl_process_free(query->process);
+    stores->queries = NULL;
+}
+
+static void reply_usage(struct backup_query *query, const Atoll__Datastore__V1__ListReply *usage,
+                        const struct atl_error *error)
+{
+    const ProtobufCMessage *reply = &query->list.base;
+    for (size_t i = 0; i < query->list.n_entry; i++) {
+        if (usage != NULL && i < usage->n_entry)
+            atl_message_merge(&atl_msg_datastore_v1_Store, &query->list.entry[i]->base,
+                              &usage->entry[i]->base, atl_request_arena(query->request));
+        else
+            pb_datastore_store_set_error(query->list.entry[i], error->text);
+    }
+    if (atl_request_rpc(query->request)->output == &atl_msg_datastore_v1_Store)
+        reply = &query->list.entry[0]->base;
+    atl_request_reply(query->request, reply);
+}
+
+static void finish_query(struct backup_query *query, const ProtobufCMessage *output,
+                         const struct atl_error *error)
+{
+    if (query->list.n_entry > 0)
+        reply_usage(query, (const void *)output, error);
+    else if (output != NULL)
+        atl_request_reply(query->request, output);
+    else
+        atl_request_fail(query->request, error, NULL);
+}
+
+static void on_query_end(const struct atl_process_end *end, void *user)
+{
+    struct backup_query *query = user;
+    struct backup_query **link = &query->stores->queries;
+    while (*link != query)
+        link = &(*link)->next;
+    *link = query->next;
+    const struct atl_message *table =
+        query->list.n_entry > 0 ? &atl_msg_datastore_v1_ListReply : &atl_msg_datastore_v1_SnapshotsReply;
+    const ProtobufCMessage *output = NULL;
+    struct atl_error error = {0};
+    if (end->exit_status == 0 && !end->truncated)
+        output = atl_unpack(table, end->output, end->output_size, atl_request_arena(query->request));
+    if (end->timed_out || end->truncated)
+        atl_fail(&error, ATL_E_IO, NULL, "reading the store took too long, or gave too long a list");
+    else
+        atl_fail(&error, ATL_E_IO, NULL, "cannot read the store: %.*s", (int)strcspn(end->errors, "\n"),
+                 end->errors);
+    finish_query(query, output, &error);
+}
+
+static void start_query(struct backup_query *query, const char *const *argv, atl_ns timeout)
+{
+    struct backup_stores *stores = query->stores;
+    const struct atl_process_options options = {.argv = argv, .capture = 12 << 20, .timeout = timeout};
+    struct atl_error error = {0};
+    size_t count = 0;
+    for (const struct backup_query *other = stores->queries; other != NULL; other = other->next)
+        count++;
+    if (count >= QUERIES_MAX)
+        atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many requests wait for the disks of the stores");
+    if (error.code != ATL_OK || atl_process_start(stores->agent->loop, &options, on_query_end, query,
+                                                  &query->process, &error) != ATL_OK) {
+        finish_query(query, NULL, &error);
+        return;
+    }
+    query->next = stores->queries;
+    stores->queries = query;
+}
+
+static struct backup_query *new_query(struct backup_stores *stores, struct atl_request *request)
+{
+    struct backup_query *query = atl_arena_new(atl_request_arena(request), struct backup_query);
+    *query = (struct backup_query){.stores = stores, .request = request, .list = pb_datastore_list_reply()};
+    return query;
+}
+
+/* `only` NULL: all stores that the user may see. */
+static void describe_stores(struct backup_stores *stores, struct atl_request *request, const char *only)
+{
+    static const char *const privileges[] = {"Datastore.Audit", "Datastore.Allocate", NULL};
+    struct atl_arena *arena = atl_request_arena(request);
+    struct backup_query *query = new_query(stores, request);
+    const Atoll__Datastore__V1__Server *server = backup_listener_describe(stores, arena);
+    backup_schedule_refresh(stores);
+    const Atoll__Datastore__V1__StoresFile *file = backup_stores_draft(stores, arena);
+    const char **argv = atl_arena_array(arena, const char *, file->n_stores + 3);
+    argv[0] = stores->program;
+    argv[1] = "usage";
+    for (size_t i = 0; i < file->n_stores; i++) {
+        Atoll__Datastore__V1__Store *store = file->stores[i];
+        if (only != NULL ? strcmp(only, store->store) != 0
+                         : atl_authorizer_require(stores->agent->authorizer, atl_request_principal(request),
+                                                  atl_arena_format(arena, "/datastore/%s", store->store),
+                                                  privileges, NULL) != ATL_OK)
+            continue;
+        store->fingerprint = server->fingerprint;
+        store->error = server->error;
+        pb_datastore_store_set_port(store, server->listen->port);
+        argv[2 + query->list.n_entry] = store->path;
+        pb_datastore_list_reply_add_entry(&query->list, arena, NULL, store);
+    }
+    if (stores->file_error.code != ATL_OK)
+        atl_request_fail(request, &stores->file_error, NULL);
+    else if (query->list.n_entry == 0)
+        atl_request_reply(request, &query->list.base);
+    else
+        start_query(query, argv, USAGE_TIMEOUT);
+}
+
+void backup_handle_list_stores(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    describe_stores(user, request, NULL);
+}
+
+void backup_handle_get_store(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
+    if (backup_stores_need(stores->file, request, params->store) != NULL)
+        describe_stores(stores, request, params->store);
+}
+
+void backup_handle_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
+    const Atoll__Datastore__V1__Store *store = backup_stores_need(stores->file, request, params->store);
+    if (store != NULL)
+        start_query(new_query(stores, request),
+                    (const char *const[]){stores->program, "snapshots", store->path, NULL},
+                    SNAPSHOTS_TIMEOUT);
+}

@@ -1,0 +1,177 @@
+/* The service StoreServer: what atoll-backup-store asks of the agent. */
+#include "atoll/access/v1/access.msg.h"
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "atoll/store/v1/identity.msg.h"
+#include "core/store/rights.h"
+#include "store/stores.h"
+
+#define CACHE_STEP (10 * ATL_MS)
+
+enum { CACHE_STEPS_MAX = 1000 };
+
+struct login_op { /* lives as long as the request */
+    struct backup_stores *stores;
+    struct atl_request *request;
+    int pid;
+    const char *user;
+    const char *token;
+    struct atl_revision revision; /* of the tree that accepted the credentials */
+    unsigned int steps;
+};
+
+static void reply_admission(const struct login_op *op)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const Atoll__Datastore__V1__StoresFile *file = op->stores->file;
+    struct atl_subject subject;
+    struct atl_error error = {0};
+    if (atl_subject_init(&subject, atl_authorizer_acl(op->stores->agent->authorizer), op->user, op->token,
+                         atl_clock_wall_seconds(), arena, &error) != ATL_OK) {
+        atl_request_fail(op->request, &error, NULL);
+        return;
+    }
+    Atoll__Datastore__V1__Admission reply = pb_datastore_admission();
+    reply.user = op->token != NULL ? atl_arena_format(arena, "%s!%s", op->user, op->token)
+                                   : atl_arena_strdup(arena, op->user);
+    size_t capacity = 0;
+    for (size_t i = 0; i < file->n_stores; i++) {
+        Atoll__Datastore__V1__AdmittedStore *admitted = pb_datastore_admitted_store_new(arena);
+        admitted->store = file->stores[i];
+        if (backup_rights_collect(&subject, admitted, arena))
+            pb_datastore_admission_add_store(&reply, arena, &capacity, admitted);
+    }
+    if (reply.n_store > 0)
+        backup_listener_trust(op->stores->listener, op->pid);
+    atl_request_reply(op->request, &reply.base);
+}
+
+/* Waits for our copy of user.cfg, so that a new or removed permission applies to the very next request. */
+static void await_cache(struct atl_request *request, bool cancelled, void *user)
+{
+    struct login_op *op = user;
+    const struct atl_tree_cache *cache = op->stores->agent->tree_cache;
+    struct atl_error error = {0};
+    if (!cancelled && atl_tree_cache_ready(cache) &&
+        (atl_tree_cache_frozen(cache) ||
+         atl_revision_reached(atl_tree_cache_revision(cache), op->revision))) {
+        reply_admission(op);
+    } else if (!cancelled && op->steps++ < CACHE_STEPS_MAX) {
+        atl_request_hold(request, CACHE_STEP, await_cache, op);
+    } else {
+        atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "backup-agent has no current copy of the permissions");
+        atl_request_fail(request, &error, NULL);
+    }
+}
+
+static void on_authenticated(const struct atl_reply *reply, void *user)
+{
+    struct login_op *op = user;
+    if (reply->code != ATL_OK) {
+        atl_request_fail(op->request, &reply->error, NULL);
+        return;
+    }
+    const Atoll__Store__V1__AuthenticateReply *output = (const void *)reply->output;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    op->user = atl_arena_strdup(arena, output->user);
+    op->token = output->token != NULL ? atl_arena_strdup(arena, output->token) : NULL;
+    op->revision = reply->revision;
+    await_cache(op->request, false, op);
+}
+
+static struct login_op *new_op(struct backup_stores *stores, struct atl_request *request, int pid)
+{
+    struct login_op *op = atl_arena_new(atl_request_arena(request), struct login_op);
+    *op = (struct login_op){.stores = stores, .request = request, .pid = pid};
+    return op;
+}
+
+static void handle_admit(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__AdmitRequest *params = (const void *)input;
+    struct login_op *op = new_op(user, request, params->pid);
+    Atoll__Store__V1__AuthenticateRequest question = pb_store_authenticate_request();
+    question.token = params->token;
+    question.ticket = params->ticket;
+    question.csrf = params->csrf;
+    pb_store_authenticate_request_set_write(&question, params->write);
+    (void)atl_bus_call(op->stores->agent->bus, &atl_rpc_store_v1_Identity_Authenticate, &question.base,
+                       &(const struct atl_call_options){.parent = request}, on_authenticated, op);
+}
+
+static void on_logged_in(const struct atl_reply *reply, void *user)
+{
+    const struct login_op *op = user;
+    const Atoll__Access__V1__LoginReply *output = (const void *)reply->output;
+    if (reply->code == ATL_E_UNAUTHENTICATED)
+        backup_listener_count_failure(op->stores->listener, op->pid, op->user);
+    if (reply->code != ATL_OK) {
+        atl_request_fail(op->request, &reply->error, NULL);
+        return;
+    }
+    Atoll__Datastore__V1__Ticket ticket = pb_datastore_ticket();
+    ticket.username = output->username;
+    ticket.ticket = output->ticket;
+    ticket.csrf = output->csrfpreventiontoken;
+    atl_request_reply(op->request, &ticket.base);
+}
+
+static void handle_issue_ticket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__TicketRequest *params = (const void *)input;
+    struct login_op *op = new_op(user, request, params->pid);
+    op->user = params->username;
+    if (backup_listener_blocks_login(op->stores->listener, op->pid, op->user)) {
+        struct atl_error error = {0};
+        atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL, "too many failed logins; retry in a minute");
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Access__V1__LoginRequest login = pb_access_login_request();
+    login.username = params->username;
+    login.password = params->password;
+    (void)atl_bus_call(op->stores->agent->bus, &atl_rpc_access_v1_Access_Login, &login.base,
+                       &(const struct atl_call_options){.parent = request}, on_logged_in, op);
+}
+
+static void handle_start_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__StartJobRequest *params = (const void *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.store = backup_stores_need(stores->file, request, params->store);
+    job.verify = params->verify;
+    if (job.store != NULL)
+        backup_job_reply(stores, request, params->user, &job);
+}
+
+static void handle_add_store(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
+    Atoll__Datastore__V1__Store store = *(const Atoll__Datastore__V1__Store *)input;
+    struct atl_error error = {0};
+    pb_datastore_store_set_changed(&store, atl_clock_wall_seconds());
+    enum atl_code code = backup_check_new_store(draft, &store, &error);
+    if (code == ATL_OK)
+        code = backup_listener_start(stores, draft->listen, &error);
+    pb_datastore_stores_file_add_stores(draft, arena, NULL, &store);
+    if (code == ATL_OK)
+        code = backup_stores_save(stores, draft, &error);
+    backup_listener_follow(stores);
+    if (code == ATL_OK)
+        atl_request_reply(request, &backup_listener_describe(stores, arena)->base);
+    else
+        atl_request_fail(request, &error, NULL);
+}
+
+void backup_serve_store_server(struct backup_stores *stores)
+{
+    static const struct atl_handler handlers[] = {{"Admit", handle_admit},
+                                                  {"IssueTicket", handle_issue_ticket},
+                                                  {"StartJob", handle_start_job},
+                                                  {"AddStore", handle_add_store}};
+    atl_bus_serve(stores->agent->bus, &atl_svc_datastore_v1_StoreServer, handlers, ATL_COUNT(handlers),
+                  stores);
+}

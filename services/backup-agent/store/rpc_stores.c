@@ -1,0 +1,183 @@
+/* The methods that change stores and the server, or start their tasks. */
+#include <string.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "pure/retention.h"
+#include "store/stores.h"
+
+/* The task creates the account and the storage with the rights of the user, not with those of the agent. */
+static void plan_storage(const struct backup_stores *stores, struct atl_request *request, char *storage,
+                         char *server, Atoll__Datastore__V1__Job *job)
+{
+    const struct backup_agent *agent = stores->agent;
+    const Atoll__Datastore__V1__Server *info = backup_listener_describe(stores, atl_request_arena(request));
+    const struct atl_directory_node *node = atl_directory_node(agent->program->directory, agent->node);
+    const char *address = info->listen->address;
+    if (address == NULL || strcmp(address, "::") == 0 || strcmp(address, "0.0.0.0") == 0)
+        address = node != NULL && node->address[0] != '\0' ? node->address : NULL;
+    size_t size = 0;
+    const uint8_t *assertion = atl_request_assertion(request, &size);
+    pb_datastore_job_set_assertion(job, assertion, size);
+    pb_datastore_job_set_server(job, server != NULL ? server : address);
+    pb_datastore_job_set_port(job, info->listen->port);
+    job->fingerprint = info->fingerprint;
+    job->storage = storage;
+}
+
+static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__CreateRequest *params = (const void *)input;
+    Atoll__Datastore__V1__Store store = pb_datastore_store();
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    struct atl_error error = stores->file_error;
+    size_t length = strlen(params->path);
+    while (length > 1 && params->path[length - 1] == '/')
+        length--;
+    store.store = params->store;
+    store.path = atl_arena_strndup(atl_request_arena(request), params->path, length);
+    store.settings = params->settings;
+    job.store = &store;
+    if (error.code != ATL_OK || (!atl_task_known(stores->agent->tasks, atl_request_id(request)) &&
+                                 backup_check_new_store(stores->file, &store, &error) != ATL_OK)) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (params->storage != NULL)
+        plan_storage(stores, request, params->storage, params->server, &job);
+    backup_task_reply(stores->agent, request, BACKUP_TASK_CREATE, store.store, &job.base);
+}
+
+static void handle_connect(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__ConnectRequest *params = (const void *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.store = backup_stores_need(stores->file, request, params->store);
+    if (job.store == NULL)
+        return;
+    plan_storage(stores, request, params->storage, params->server, &job);
+    backup_task_reply(stores->agent, request, BACKUP_TASK_CONNECT, params->store, &job.base);
+}
+
+static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__UpdateRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
+    struct atl_error error = {0};
+    if (store == NULL)
+        return;
+    pb_datastore_store_set_changed(store, atl_clock_wall_seconds());
+    if (backup_change_settings(&atl_msg_datastore_v1_Settings, &store->settings->base,
+                               (const void *)params->settings, params->delete_, arena, &error) == ATL_OK)
+        error.code = backup_check_settings(store->settings, &error);
+    backup_stores_answer(user, request, draft, &error);
+}
+
+static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, atl_request_arena(request));
+    const Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
+    if (store == NULL)
+        return;
+    size_t kept = 0;
+    for (size_t i = 0; i < draft->n_stores; i++)
+        if (draft->stores[i] != store)
+            draft->stores[kept++] = draft->stores[i];
+    draft->n_stores = kept;
+    kept = 0;
+    for (size_t i = 0; i < draft->n_syncs; i++)
+        if (strcmp(draft->syncs[i]->store, params->store) != 0)
+            draft->syncs[kept++] = draft->syncs[i];
+    draft->n_syncs = kept;
+    backup_stores_answer(user, request, draft, &(struct atl_error){0});
+}
+
+static void start_job(struct backup_stores *stores, struct atl_request *request, const char *store,
+                      Atoll__Datastore__V1__Job *job)
+{
+    struct atl_error error = {0};
+    struct atl_retention retention;
+    job->store = backup_stores_need(stores->file, request, store);
+    if (job->store == NULL)
+        return;
+    if (job->prune != NULL && job->prune->prune_backups == NULL &&
+        job->store->settings->prune_backups == NULL)
+        atl_fail(&error, ATL_E_INVALID, "prune-backups", "the store has no retention; give prune-backups");
+    else if (job->prune != NULL)
+        error.code = atl_retention_parse(job->prune->prune_backups, &retention, &error);
+    if (error.code != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+    else
+        backup_job_reply(stores, request, backup_task_owner(request), job);
+}
+
+static void handle_collect(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    start_job(user, request, ((const Atoll__Datastore__V1__StoreRequest *)input)->store, &job);
+}
+
+static void handle_verify(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Datastore__V1__VerifyRequest params = *(const Atoll__Datastore__V1__VerifyRequest *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.verify = &params;
+    start_job(user, request, params.store, &job);
+}
+
+static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Datastore__V1__PruneRequest params = *(const Atoll__Datastore__V1__PruneRequest *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.prune = &params;
+    start_job(user, request, params.store, &job);
+}
+
+static void handle_get_server(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    atl_request_reply(request, &backup_listener_describe(user, atl_request_arena(request))->base);
+}
+
+static void handle_update_server(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__UpdateServerRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    struct atl_error error = {0};
+    if (backup_change_settings(&atl_msg_datastore_v1_Listen, &draft->listen->base,
+                               (const void *)params->listen, params->delete_, arena, &error) == ATL_OK &&
+        draft->n_stores > 0)
+        error.code = backup_listener_start(user, draft->listen, &error);
+    backup_stores_answer(user, request, draft, &error);
+}
+
+void backup_serve_stores(struct backup_stores *stores)
+{
+    static const struct atl_handler handlers[] = {
+        {"List", backup_handle_list_stores},
+        {"Get", backup_handle_get_store},
+        {"ListSnapshots", backup_handle_list_snapshots},
+        {"Create", handle_create},
+        {"Connect", handle_connect},
+        {"Update", handle_update},
+        {"Delete", handle_delete},
+        {"Collect", handle_collect},
+        {"Verify", handle_verify},
+        {"Prune", handle_prune},
+        {"ListSyncs", backup_handle_list_syncs},
+        {"CreateSync", backup_handle_create_sync},
+        {"UpdateSync", backup_handle_update_sync},
+        {"DeleteSync", backup_handle_delete_sync},
+        {"RunSync", backup_handle_run_sync},
+        {"GetServer", handle_get_server},
+        {"UpdateServer", handle_update_server},
+    };
+    atl_bus_serve(stores->agent->bus, &atl_svc_datastore_v1_Datastores, handlers, ATL_COUNT(handlers),
+                  stores);
+}

@@ -1,0 +1,126 @@
+/* The methods for sync jobs. */
+#include <string.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "pure/codec.h"
+#include "store/stores.h"
+
+enum { SYNCS_MAX = 256 };
+
+/* Returns NULL after it has answered that there is no such job. */
+static Atoll__Datastore__V1__Sync *need_sync(const Atoll__Datastore__V1__StoresFile *file,
+                                             struct atl_request *request, const char *store, const char *id)
+{
+    Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store, id);
+    if (sync == NULL) {
+        struct atl_error error = {0};
+        atl_fail(&error, ATL_E_ABSENT, "id", "sync job '%s' of backup store '%s' does not exist", id, store);
+        atl_request_fail(request, &error, NULL);
+    }
+    return sync;
+}
+
+void backup_handle_list_syncs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
+    Atoll__Datastore__V1__SyncsReply reply = pb_datastore_syncs_reply();
+    size_t capacity = 0;
+    backup_schedule_refresh(stores);
+    if (backup_stores_need(stores->file, request, params->store) == NULL)
+        return;
+    for (size_t i = 0; i < stores->file->n_syncs; i++)
+        if (strcmp(stores->file->syncs[i]->store, params->store) == 0)
+            pb_datastore_syncs_reply_add_entry(&reply, atl_request_arena(request), &capacity,
+                                               stores->file->syncs[i]);
+    atl_request_reply(request, &reply.base);
+}
+
+static enum atl_code check_remote(const struct backup_stores *stores, const char *storage,
+                                  struct atl_error *err)
+{
+    const struct atl_file *file = atl_tree_cache_get(stores->agent->tree_cache, "storage.cfg");
+    size_t length = strlen(storage);
+    for (const char *line = file != NULL ? file->bytes : ""; *line != '\0';) {
+        const char *name = strncmp(line, "pbs:", 4) == 0 ? line + 4 + strspn(line + 4, " \t") : "";
+        if (strcspn(name, " \t\r\n") == length && strncmp(name, storage, length) == 0)
+            return ATL_OK;
+        line += strcspn(line, "\n");
+        line += *line == '\n';
+    }
+    return atl_fail(err, ATL_E_INVALID, "remote", "there is no storage '%s' of type pbs", storage);
+}
+
+void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__CreateSyncRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
+    struct atl_error error = {0};
+    if (backup_stores_need(draft, request, params->store) == NULL)
+        return;
+    if (backup_find_sync(draft, params->store, params->id) != NULL)
+        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", params->id);
+    else if (draft->n_syncs >= SYNCS_MAX)
+        atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
+    else if (backup_check_sync(params->settings, &error) == ATL_OK)
+        error.code = check_remote(user, params->remote, &error);
+    sync.id = params->id;
+    sync.store = params->store;
+    sync.remote = params->remote;
+    sync.settings = params->settings;
+    pb_datastore_sync_set_direction(&sync, params->direction != NULL ? params->direction : "pull");
+    /* Not a real account, so the job owns exactly the groups that it has pulled. */
+    sync.owner = atl_arena_format(arena, "%s@sync", params->id);
+    pb_datastore_sync_set_changed(&sync, atl_clock_wall_seconds());
+    pb_datastore_stores_file_add_syncs(draft, arena, NULL, &sync);
+    backup_stores_answer(user, request, draft, &error);
+}
+
+void backup_handle_update_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__UpdateSyncRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
+    Atoll__Datastore__V1__Sync *sync = need_sync(draft, request, params->store, params->id);
+    struct atl_error error = {0};
+    if (sync == NULL)
+        return;
+    pb_datastore_sync_set_changed(sync, atl_clock_wall_seconds());
+    if (atl_authorizer_require(stores->agent->authorizer, atl_request_principal(request),
+                               atl_arena_format(arena, "/storage/%s", sync->remote),
+                               (const char *const[]){"Datastore.Allocate", NULL}, &error) == ATL_OK &&
+        backup_change_settings(&atl_msg_datastore_v1_SyncSettings, &sync->settings->base,
+                               (const void *)params->settings, params->delete_, arena, &error) == ATL_OK)
+        error.code = backup_check_sync(sync->settings, &error);
+    backup_stores_answer(stores, request, draft, &error);
+}
+
+void backup_handle_delete_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__SyncRequest *params = (const void *)input;
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, atl_request_arena(request));
+    const Atoll__Datastore__V1__Sync *sync = need_sync(draft, request, params->store, params->id);
+    if (sync == NULL)
+        return;
+    size_t kept = 0;
+    for (size_t i = 0; i < draft->n_syncs; i++)
+        if (draft->syncs[i] != sync)
+            draft->syncs[kept++] = draft->syncs[i];
+    draft->n_syncs = kept;
+    backup_stores_answer(user, request, draft, &(struct atl_error){0});
+}
+
+void backup_handle_run_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_stores *stores = user;
+    const Atoll__Datastore__V1__SyncRequest *params = (const void *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.store = backup_find_store(stores->file, params->store);
+    job.sync = need_sync(stores->file, request, params->store, params->id);
+    if (job.sync != NULL)
+        backup_job_reply(stores, request, backup_task_owner(request), &job);
+}

@@ -1,0 +1,269 @@
+/* Starts the tasks of stores and sync jobs, by request and by schedule, and records their results. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "io/fs.h"
+#include "io/log.h"
+#include "io/random.h"
+#include "io/zone.h"
+#include "store/stores.h"
+
+#define RUNNING "running"
+
+enum { GC_DELAY_DEFAULT = 120, GC_RETRY_SECONDS = 600, REVERIFY_DAYS_DEFAULT = 30 };
+
+/* Since when a store has had garbage. */
+struct backup_garbage {
+    struct backup_garbage *next;
+    char *store;
+    atl_ns since; /* 0: it has none */
+};
+
+/* The fields that record the last run of a job. */
+struct run {
+    char **upid;
+    char **status;
+    int64_t *time;
+    protobuf_c_boolean *has_time;
+};
+#define RUN_OF(message, name)                                                                                \
+    ((struct run){&(message)->name##_upid, &(message)->name##_status, &(message)->name##_time,               \
+                  &(message)->has_##name##_time})
+
+static const char *type_of(const Atoll__Datastore__V1__Job *job)
+{
+    if (job->sync != NULL)
+        return BACKUP_TASK_SYNC;
+    if (job->prune != NULL)
+        return BACKUP_TASK_PRUNE;
+    return job->verify != NULL ? BACKUP_TASK_VERIFY : BACKUP_TASK_GC;
+}
+
+/* Dry runs and checks of single snapshots leave no record; `upid` is then NULL. */
+static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const Atoll__Datastore__V1__Job *job)
+{
+    Atoll__Datastore__V1__Store *store = backup_find_store(file, job->store->store);
+    if (job->sync != NULL) {
+        Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store->store, job->sync->id);
+        return RUN_OF(sync, last);
+    }
+    if (job->prune != NULL)
+        return job->prune->dry_run ? (struct run){0} : RUN_OF(store, prune);
+    if (job->verify != NULL)
+        return job->verify->has_backup_time ? (struct run){0} : RUN_OF(store, verify);
+    return RUN_OF(store, gc);
+}
+
+static bool is_running(const struct backup_stores *stores, struct run run)
+{
+    return run.upid != NULL && *run.upid != NULL && atl_task_alive(stores->agent->tasks, *run.upid);
+}
+
+/* The record changes in memory even if the disk is full, or a schedule would start its job again and again.
+ */
+static void record_run(struct backup_stores *stores, struct run run, const char *upid, const char *status)
+{
+    *run.upid = upid != NULL ? atl_arena_strdup(&stores->arena, upid) : NULL;
+    *run.status = atl_arena_strdup(&stores->arena, status);
+    *run.time = atl_clock_wall_seconds();
+    *run.has_time = true;
+}
+
+static void save_runs(struct backup_stores *stores)
+{
+    struct atl_error error = {0};
+    if (backup_stores_save(stores, stores->file, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "store-job-failed", "cannot record the state of a job: %s", error.text);
+}
+
+static enum atl_code start_task(struct backup_stores *stores, const Atoll__Datastore__V1__Job *job,
+                                const char *user, const uint8_t *request_id, char ret_upid[ATL_UPID_MAX],
+                                struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *id = job->sync != NULL ? atl_format("%s+%s", job->store->store, job->sync->id)
+                                                  : atl_strdup(job->store->store);
+    const struct atl_task_start start = {
+        .type = type_of(job), .id = id, .user = user, .spec = &job->base, .request_id = request_id};
+    return atl_task_start(stores->agent->tasks, &start, ret_upid, err);
+}
+
+void backup_job_reply(struct backup_stores *stores, struct atl_request *request, const char *user,
+                      const Atoll__Datastore__V1__Job *job)
+{
+    char upid[ATL_UPID_MAX];
+    struct atl_error error = {0};
+    struct run run = find_run(stores->file, job);
+    bool is_single = job->verify == NULL && job->prune == NULL;
+    if (is_single && is_running(stores, run) &&
+        !atl_task_known(stores->agent->tasks, atl_request_id(request)))
+        atl_fail(&error, ATL_E_CONFLICT, NULL, "this job is already running as task %s", *run.upid);
+    if (error.code != ATL_OK ||
+        start_task(stores, job, user, atl_request_id(request), upid, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (run.upid != NULL) {
+        record_run(stores, run, upid, RUNNING);
+        save_runs(stores);
+    }
+    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    reply.upid = upid;
+    atl_request_reply(request, &reply.base);
+}
+
+/* Returns true if the run has ended since the last call. */
+static bool refresh_run(struct backup_stores *stores, struct run run)
+{
+    if (*run.upid == NULL || *run.status == NULL || strcmp(*run.status, RUNNING) != 0 ||
+        is_running(stores, run))
+        return false;
+    struct atl_task_reader *reader = atl_task_reader_new(stores->agent->program->state_dir);
+    struct atl_task_info info;
+    bool is_known = atl_task_status(reader, *run.upid, &info, NULL) == ATL_OK && info.exit[0] != '\0';
+    *run.status = atl_arena_strdup(&stores->arena, is_known ? info.exit : "interrupted");
+    atl_task_reader_free(reader);
+    return true;
+}
+
+static bool has_failed(const char *status)
+{
+    return status != NULL && strcmp(status, RUNNING) != 0 && strcmp(atl_upid_outcome(status), "error") == 0;
+}
+
+void backup_schedule_refresh(struct backup_stores *stores)
+{
+    size_t ended = 0;
+    for (size_t i = 0; i < stores->file->n_stores; i++) {
+        Atoll__Datastore__V1__Store *store = stores->file->stores[i];
+        bool has_collected = refresh_run(stores, RUN_OF(store, gc));
+        if (has_collected && has_failed(store->gc_status))
+            backup_schedule_note_garbage(stores, store->store);
+        ended += has_collected;
+        ended += refresh_run(stores, RUN_OF(store, verify));
+        ended += refresh_run(stores, RUN_OF(store, prune));
+    }
+    for (size_t i = 0; i < stores->file->n_syncs; i++)
+        ended += refresh_run(stores, RUN_OF(stores->file->syncs[i], last));
+    if (ended > 0)
+        save_runs(stores);
+}
+
+void backup_schedule_note_garbage(const struct backup_stores *stores, const char *store)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format(BACKUP_GARBAGE_FILE, stores->agent->program->state_dir, store);
+    struct atl_error error = {0};
+    if (atl_fs_replace(path, "", 0, NULL, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "store-job-failed", "%s", error.text);
+}
+
+static struct backup_garbage *find_garbage(struct backup_stores *stores, const char *store)
+{
+    struct backup_garbage *garbage = stores->garbage;
+    while (garbage != NULL && strcmp(garbage->store, store) != 0)
+        garbage = garbage->next;
+    if (garbage == NULL) {
+        garbage = atl_new0(struct backup_garbage);
+        *garbage = (struct backup_garbage){.next = stores->garbage, .store = atl_strdup(store)};
+        stores->garbage = garbage;
+    }
+    return garbage;
+}
+
+/* The task removes the marker when it begins. A deletion during the task creates it again. */
+static bool has_ripe_garbage(struct backup_stores *stores, Atoll__Datastore__V1__Store *store)
+{
+    ATL_FREE_AT_EXIT char *path =
+        atl_format(BACKUP_GARBAGE_FILE, stores->agent->program->state_dir, store->store);
+    struct backup_garbage *garbage = find_garbage(stores, store->store);
+    atl_ns now = atl_clock_monotonic();
+    if (access(path, F_OK) != 0 || is_running(stores, RUN_OF(store, gc))) {
+        garbage->since = 0;
+        return false;
+    }
+    garbage->since = garbage->since != 0 ? garbage->since : now;
+    int64_t delay = store->settings->has_gc_delay ? store->settings->gc_delay : GC_DELAY_DEFAULT;
+    if (has_failed(store->gc_status) && delay < GC_RETRY_SECONDS)
+        delay = GC_RETRY_SECONDS;
+    if (now - garbage->since < delay * ATL_SECOND)
+        return false;
+    garbage->since = 0;
+    return true;
+}
+
+/* A run that was missed while the node was off, or while the last one ran, happens once as soon as it can. */
+static bool start_if_due(struct backup_stores *stores, const Atoll__Datastore__V1__Job *job,
+                         const char *schedule, bool is_due)
+{
+    struct run run = find_run(stores->file, job);
+    int64_t changed = job->sync != NULL ? job->sync->changed : job->store->changed;
+    if (is_running(stores, run) ||
+        !(is_due || backup_is_due(schedule, *run.time > changed ? *run.time : changed,
+                                  atl_clock_wall_seconds(), atl_zone_offset)))
+        return false;
+    uint8_t request_id[ATL_REQUEST_ID_SIZE];
+    char upid[ATL_UPID_MAX];
+    struct atl_error error = {0};
+    atl_random_bytes_or_abort(request_id, sizeof request_id);
+    bool has_started = start_task(stores, job, "root@pam", request_id, upid, &error) == ATL_OK;
+    if (!has_started)
+        atl_log(ATL_ERROR, "store-job-failed", "cannot start %s of %s: %s", type_of(job), job->store->store,
+                error.text);
+    record_run(stores, run, has_started ? upid : NULL, has_started ? RUNNING : error.text);
+    return true;
+}
+
+static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V1__Store *store)
+{
+    const Atoll__Datastore__V1__Settings *settings = store->settings;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    job.store = store;
+    size_t started = start_if_due(stores, &job, settings->gc_schedule, has_ripe_garbage(stores, store));
+
+    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
+    uint32_t days = settings->has_reverify_days ? settings->reverify_days : REVERIFY_DAYS_DEFAULT;
+    pb_datastore_verify_request_set_node(&verify, stores->agent->node);
+    pb_datastore_verify_request_set_ignore_verified(&verify, days > 0);
+    pb_datastore_verify_request_set_outdated_after(&verify, days);
+    verify.store = store->store;
+    job.verify = &verify;
+    started += start_if_due(stores, &job, settings->verify_schedule, false);
+
+    Atoll__Datastore__V1__PruneRequest prune = pb_datastore_prune_request();
+    prune.node = verify.node;
+    prune.store = store->store;
+    job.verify = NULL;
+    job.prune = &prune;
+    return started + start_if_due(stores, &job, settings->prune_schedule, false);
+}
+
+void backup_schedule_tick(void *user)
+{
+    struct backup_stores *stores = user;
+    size_t started = 0;
+    backup_listener_follow(stores);
+    backup_schedule_refresh(stores);
+    for (size_t i = 0; i < stores->file->n_stores; i++)
+        started += start_store_jobs(stores, stores->file->stores[i]);
+    for (size_t i = 0; i < stores->file->n_syncs; i++) {
+        Atoll__Datastore__V1__Job job = pb_datastore_job();
+        job.sync = stores->file->syncs[i];
+        job.store = backup_find_store(stores->file, job.sync->store);
+        started += start_if_due(stores, &job, job.sync->settings->schedule, false);
+    }
+    if (started > 0)
+        save_runs(stores);
+}
+
+void backup_schedule_done(struct backup_stores *stores)
+{
+    while (stores->garbage != NULL) {
+        struct backup_garbage *garbage = stores->garbage;
+        stores->garbage = garbage->next;
+        free(garbage->store);
+        free(garbage);
+    }
+}

@@ -1,0 +1,264 @@
+/* The routes of the REST API, and the calls about the server, its stores and its tasks. */
+#include <json-c/json.h>
+#include <string.h>
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "service/service.h"
+#include "store/server/server.h"
+#include "store/state.h"
+
+enum { LOG_LINES_DEFAULT = 50 };
+
+void backup_json_text(struct json_object *object, const char *name, const char *text)
+{
+    if (text != NULL && text[0] != '\0')
+        json_object_object_add(object, name, json_object_new_string(text));
+}
+
+void backup_json_number(struct json_object *object, const char *name, int64_t number)
+{
+    json_object_object_add(object, name, json_object_new_int64(number));
+}
+
+void backup_json_flag(struct json_object *object, const char *name, bool flag)
+{
+    json_object_object_add(object, name, json_object_new_boolean(flag));
+}
+
+struct json_object *backup_json_group(const struct backup_ref *group)
+{
+    struct json_object *object = json_object_new_object();
+    backup_json_text(object, "backup-type", group->snapshot.type);
+    backup_json_text(object, "backup-id", group->snapshot.id);
+    return object;
+}
+
+/* Clients choose their features by the version, so it is that of the protocol. */
+static enum atl_code get_version(struct backup_access *access, struct backup_call *call)
+{
+    (void)access;
+    struct json_object *data = json_object_new_object();
+    backup_json_text(data, "version", "3.4");
+    backup_json_text(data, "release", "0");
+    backup_json_text(data, "repoid", atl_arena_format(&call->request.arena, "atoll-%s", atl_version()));
+    return backup_call_reply(call, data);
+}
+
+static enum atl_code list_stores(struct backup_access *access, struct backup_call *call)
+{
+    struct json_object *list = json_object_new_array();
+    for (size_t i = 0; i < access->admission->n_store; i++) {
+        const Atoll__Datastore__V1__Store *store = access->admission->store[i]->store;
+        struct json_object *row = json_object_new_object();
+        backup_json_text(row, "store", store->store);
+        backup_json_text(row, "comment", store->settings != NULL ? store->settings->comment : NULL);
+        json_object_array_add(list, row);
+    }
+    return backup_call_reply(call, list);
+}
+
+static enum atl_code get_status(struct backup_access *access, struct backup_call *call)
+{
+    struct backup_usage usage;
+    enum atl_code code = backup_store_usage(&access->store, &usage, &call->error);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *data = json_object_new_object();
+    backup_json_number(data, "total", (int64_t)usage.total_bytes);
+    backup_json_number(data, "used", (int64_t)usage.used_bytes);
+    backup_json_number(data, "avail", (int64_t)usage.available_bytes);
+    return backup_call_reply(call, data);
+}
+
+static enum atl_code get_gc(struct backup_access *access, struct backup_call *call)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_LIST, call);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *data = NULL;
+    if (backup_file_read(access->store.fd, ".atoll/" BACKUP_GC_STATUS, 4096, &text, NULL) == ATL_OK)
+        data = json_tokener_parse(text.data);
+    return backup_call_reply(call, data != NULL ? data : json_object_new_object());
+}
+
+static enum atl_code start_gc(struct backup_access *access, struct backup_call *call)
+{
+    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_ADMIN, call);
+    return code == ATL_OK ? backup_access_start_job(access, NULL, call) : code;
+}
+
+static enum atl_code start_verify(struct backup_access *access, struct backup_call *call)
+{
+    struct backup_request *request = &call->request;
+    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
+    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
+    verify.scope = &scope;
+    pb_datastore_scope_set_ns(&scope, backup_param_namespace(request, "ns"));
+    pb_datastore_scope_set_backup_type(&scope, backup_param_text(request, "backup-type", NULL));
+    pb_datastore_scope_set_backup_id(&scope, backup_param_text(request, "backup-id", NULL));
+    uint64_t depth = backup_param_number(request, "max-depth", ATL_PBS_NAMESPACE_DEPTH_MAX);
+    uint64_t days = backup_param_number(request, "outdated-after", UINT32_MAX);
+    uint64_t time = backup_param_number(request, "backup-time", 0);
+    depth = depth < ATL_PBS_NAMESPACE_DEPTH_MAX ? depth : ATL_PBS_NAMESPACE_DEPTH_MAX;
+    pb_datastore_scope_set_max_depth(&scope, scope.backup_id != NULL ? 0 : (uint32_t)depth);
+    pb_datastore_verify_request_set_ignore_verified(&verify,
+                                                    backup_param_flag(request, "ignore-verified", true));
+    if (days < UINT32_MAX)
+        pb_datastore_verify_request_set_outdated_after(&verify, (uint32_t)days);
+    if (time != 0)
+        pb_datastore_verify_request_set_backup_time(&verify, (int64_t)time);
+    enum atl_code code = backup_params_check(request, &call->error);
+    if (code == ATL_OK)
+        code = backup_access_need(access, scope.ns, BACKUP_RIGHT_ADMIN, call);
+    /* The task's log names the snapshots of all namespaces that it visits. */
+    for (size_t i = 0; code == ATL_OK && scope.max_depth > 0 && i < access->admitted->n_grant; i++) {
+        const Atoll__Datastore__V1__Grant *grant = access->admitted->grant[i];
+        if (backup_namespace_below(grant->ns, scope.ns) != NULL &&
+            (grant->rights & grant->below & BACKUP_RIGHT_ADMIN) == 0)
+            code = atl_fail(&call->error, ATL_E_DENIED, "max-depth",
+                            "permission check failed for a namespace below; use max-depth=0");
+    }
+    return code == ATL_OK ? backup_access_start_job(access, &verify, call) : code;
+}
+
+static enum atl_code reply_task_status(const struct atl_task_info *info, struct backup_call *call)
+{
+    struct json_object *data = json_object_new_object();
+    backup_json_text(data, "upid", info->upid);
+    backup_json_text(data, "node", info->parts.node);
+    backup_json_text(data, "type", info->parts.type);
+    backup_json_text(data, "id", info->parts.id);
+    backup_json_text(data, "user", info->parts.user);
+    backup_json_number(data, "starttime", info->parts.start);
+    backup_json_text(data, "status", info->state == ATL_TASK_STOPPED ? "stopped" : "running");
+    backup_json_text(data, "exitstatus", info->exit);
+    return backup_call_reply(call, data);
+}
+
+static enum atl_code reply_task_log(struct atl_task_reader *reader, const struct atl_task_info *info,
+                                    struct backup_call *call)
+{
+    uint64_t start = backup_param_number(&call->request, "start", 0); /* lines count from 1 */
+    struct atl_task_log_part part = {.start = start > 0 ? start - 1 : 0,
+                                     .limit =
+                                         backup_param_number(&call->request, "limit", LOG_LINES_DEFAULT)};
+    enum atl_code code = backup_params_check(&call->request, &call->error);
+    if (code == ATL_OK)
+        code = atl_task_read_log(reader, info->upid, &call->request.arena, &part, &call->error);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *list = json_object_new_array();
+    for (size_t i = 0; i < part.count; i++) {
+        struct json_object *row = json_object_new_object();
+        backup_json_number(row, "n", (int64_t)(part.start + i + 1));
+        json_object_object_add(row, "t", json_object_new_string(part.lines[i]));
+        json_object_array_add(list, row);
+    }
+    backup_call_reply(call, list);
+    call->reply.length--; /* the closing brace */
+    atl_buf_printf(&call->reply, ",\"total\":%zu,\"active\":%s}", part.total,
+                   info->state == ATL_TASK_STOPPED ? "false" : "true");
+    return ATL_OK;
+}
+
+static enum atl_code fail_route(const char *path, struct backup_call *call)
+{
+    static const char *const unbuilt[] = {
+        "catalog", "pxar-file-download", "move-group", "move-namespace", "pull", "push"};
+    for (size_t i = 0; i < ATL_COUNT(unbuilt); i++)
+        if (strcmp(path, unbuilt[i]) == 0)
+            return atl_fail(&call->error, ATL_E_UNIMPLEMENTED, NULL, "'%s' is not implemented", path);
+    return atl_fail(&call->error, ATL_E_ABSENT, NULL, "no such call: %s %s", call->request.method,
+                    call->request.path);
+}
+
+/* `rest` is "UPID/status", "UPID/log" or "UPID". Users see only the store tasks that they have started. */
+static enum atl_code serve_task(struct backup_access *access, const char *rest, struct backup_call *call)
+{
+    size_t length = strcspn(rest, "/");
+    const char *upid = atl_arena_strndup(&call->request.arena, rest, length);
+    const char *route = atl_arena_format(&call->request.arena, "%s %s", call->request.method, rest + length);
+    struct atl_task_info info;
+    enum atl_code code = atl_upid_from_text(upid, &info.parts, &call->error);
+    if (code != ATL_OK)
+        return code;
+    if (strncmp(info.parts.type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) != 0 ||
+        !atl_upid_owned_by(info.parts.user, access->admission->user))
+        return atl_fail(&call->error, ATL_E_DENIED, NULL, "the task belongs to another user");
+    struct atl_task_reader *reader = atl_task_reader_new(access->connection->state_dir);
+    code = atl_task_status(reader, upid, &info, &call->error);
+    if (code == ATL_OK && strcmp(route, "GET /status") == 0)
+        code = reply_task_status(&info, call);
+    else if (code == ATL_OK && strcmp(route, "GET /log") == 0)
+        code = reply_task_log(reader, &info, call);
+    else if (code == ATL_OK && strcmp(route, "DELETE ") == 0)
+        code = atl_task_stop(reader, upid, &call->error);
+    else if (code == ATL_OK)
+        code = fail_route(rest, call);
+    atl_task_reader_free(reader);
+    return code;
+}
+
+static const struct route {
+    const char *method;
+    const char *path;
+    backup_route_fn *fn;
+} store_routes[] = {
+    {"GET", "status", get_status},
+    {"GET", "gc", get_gc},
+    {"POST", "gc", start_gc},
+    {"POST", "verify", start_verify},
+    {"GET", "namespace", backup_rest_list_namespaces},
+    {"POST", "namespace", backup_rest_create_namespace},
+    {"DELETE", "namespace", backup_rest_delete_namespace},
+    {"GET", "groups", backup_rest_list_groups},
+    {"DELETE", "groups", backup_rest_delete_group},
+    {"GET", "group-notes", backup_rest_get_group_notes},
+    {"PUT", "group-notes", backup_rest_set_group_notes},
+    {"POST", "change-owner", backup_rest_change_owner},
+    {"POST", "prune", backup_rest_prune},
+    {"GET", "snapshots", backup_rest_list_snapshots},
+    {"DELETE", "snapshots", backup_rest_delete_snapshot},
+    {"GET", "files", backup_rest_list_files},
+    {"GET", "notes", backup_rest_get_notes},
+    {"PUT", "notes", backup_rest_set_notes},
+    {"GET", "protected", backup_rest_get_protected},
+    {"PUT", "protected", backup_rest_set_protected},
+    {"GET", "download", backup_rest_download},
+    {"GET", "download-decoded", backup_rest_download_decoded},
+    {"POST", "upload-backup-log", backup_rest_upload_log},
+};
+
+/* `rest` is "STORE/CALL". */
+static enum atl_code serve_store(struct backup_access *access, const char *rest, struct backup_call *call)
+{
+    size_t length = strcspn(rest, "/");
+    const char *path = rest + length + (rest[length] == '/');
+    for (size_t i = 0; i < ATL_COUNT(store_routes); i++) {
+        if (strcmp(store_routes[i].path, path) != 0 ||
+            strcmp(store_routes[i].method, call->request.method) != 0)
+            continue;
+        enum atl_code code =
+            backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call);
+        return code == ATL_OK ? store_routes[i].fn(access, call) : code;
+    }
+    return fail_route(path, call);
+}
+
+enum atl_code backup_rest_serve(struct backup_access *access, const char *path, struct backup_call *call)
+{
+    static const char stores[] = "admin/datastore/";
+    static const char tasks[] = "/tasks/";
+    bool reads = strcmp(call->request.method, "GET") == 0;
+    const char *after_node = strncmp(path, "nodes/", 6) == 0 ? path + 6 + strcspn(path + 6, "/") : "";
+    if (reads && strcmp(path, "version") == 0)
+        return get_version(access, call);
+    if (reads && (strcmp(path, "admin/datastore") == 0 || strcmp(path, stores) == 0))
+        return list_stores(access, call);
+    if (strncmp(path, stores, sizeof stores - 1) == 0)
+        return serve_store(access, path + sizeof stores - 1, call);
+    if (strncmp(after_node, tasks, sizeof tasks - 1) == 0)
+        return serve_task(access, after_node + sizeof tasks - 1, call);
+    return fail_route(path, call);
+}

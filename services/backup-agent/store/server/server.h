@@ -1,0 +1,123 @@
+/* The process that serves one connection to the backup server. */
+#ifndef BACKUP_STORE_SERVER_H
+#define BACKUP_STORE_SERVER_H
+
+#include "bus/bus.h"
+#include "core/store/request.h"
+#include "core/store/rights.h"
+#include "store/data/writer.h"
+#include "store/server/socket.h"
+
+struct backup_connection {
+    const char *node, *run_dir, *state_dir;
+    struct backup_socket socket;
+    struct atl_buf input; /* read and not yet parsed */
+    struct atl_loop *loop;
+    struct atl_bus *bus;
+};
+
+/* Serves the client on `fd` until it leaves. Returns the exit code. */
+int backup_serve(struct backup_connection *connection, int fd);
+
+/* One request with its answer. */
+struct backup_call {
+    struct backup_request request;
+    struct atl_buf body;
+    struct atl_buf reply; /* empty: {"data":null} */
+    bool is_binary;
+    struct atl_error error;
+};
+void backup_call_done(struct backup_call *call);
+/* Takes `data` and answers {"data":DATA}. Returns ATL_OK. */
+enum atl_code backup_call_reply(struct backup_call *call, struct json_object *data);
+/* Puts the error or the default into `reply`. Returns the content type. */
+const char *backup_call_seal(struct backup_call *call);
+
+/* The user of a call, and the store that it names. */
+struct backup_access {
+    struct backup_connection *connection;
+    const Atoll__Datastore__V1__Admission *admission;
+    const Atoll__Datastore__V1__AdmittedStore *admitted;
+    struct backup_store store;
+};
+
+/* Calls backup-agent. The output lives in the arena of the request. */
+ATL_MUST_CHECK enum atl_code backup_ask_agent(struct backup_connection *connection, const struct atl_rpc *rpc,
+                                              const ProtobufCMessage *input, struct backup_call *call,
+                                              const ProtobufCMessage **ret_output);
+/* Checks the credentials and sets access->admission. These functions put their error into the call. */
+ATL_MUST_CHECK enum atl_code backup_access_admit(struct backup_access *access, struct backup_call *call);
+ATL_MUST_CHECK enum atl_code backup_access_open(struct backup_access *access, const char *store,
+                                                struct backup_call *call);
+/* Needs one of the bits of enum backup_right. */
+ATL_MUST_CHECK enum atl_code backup_access_need(const struct backup_access *access, const char *ns,
+                                                unsigned int any, struct backup_call *call);
+/* True if the user has `right` on the namespace, or may write there and owns the group. */
+bool backup_access_allows(const struct backup_access *access, const struct backup_ref *group,
+                          enum backup_right right);
+/* Reads ns, backup-type, backup-id and perhaps backup-time, and needs backup_access_allows(). */
+ATL_MUST_CHECK enum atl_code backup_access_find(const struct backup_access *access, struct backup_call *call,
+                                                bool with_time, enum backup_right right,
+                                                struct backup_ref *ret_ref);
+ATL_MUST_CHECK enum atl_code backup_call_read_ref(struct backup_call *call, bool with_time,
+                                                  struct backup_ref *ret_ref);
+/* Starts a verification, or a garbage collection if `verify` is NULL, and answers with the UPID. */
+ATL_MUST_CHECK enum atl_code backup_access_start_job(const struct backup_access *access,
+                                                     Atoll__Datastore__V1__VerifyRequest *verify,
+                                                     struct backup_call *call);
+
+/* --- the REST API --- */
+
+typedef enum atl_code backup_route_fn(struct backup_access *access, struct backup_call *call);
+
+ATL_MUST_CHECK enum atl_code backup_rest_login(struct backup_connection *connection,
+                                               struct backup_call *call);
+/* `path` lies below /api2/json/. */
+ATL_MUST_CHECK enum atl_code backup_rest_serve(struct backup_access *access, const char *path,
+                                               struct backup_call *call);
+backup_route_fn backup_rest_list_namespaces, backup_rest_create_namespace, backup_rest_delete_namespace,
+    backup_rest_list_groups, backup_rest_delete_group, backup_rest_get_group_notes,
+    backup_rest_set_group_notes, backup_rest_change_owner, backup_rest_prune;
+backup_route_fn backup_rest_list_snapshots, backup_rest_delete_snapshot, backup_rest_list_files,
+    backup_rest_get_notes, backup_rest_set_notes, backup_rest_get_protected, backup_rest_set_protected,
+    backup_rest_download, backup_rest_download_decoded, backup_rest_upload_log;
+
+void backup_json_text(struct json_object *object, const char *name, const char *text);
+void backup_json_number(struct json_object *object, const char *name, int64_t number);
+void backup_json_flag(struct json_object *object, const char *name, bool flag);
+/* A new object with backup-type and backup-id. */
+struct json_object *backup_json_group(const struct backup_ref *group);
+/* Reads ns, backup-type and backup-id as filters, and lists the groups that the user may see. */
+ATL_MUST_CHECK enum atl_code backup_rest_select_groups(struct backup_access *access, struct backup_call *call,
+                                                       struct backup_refs *ret_groups);
+
+/* --- backup and reader sessions --- */
+
+struct backup_session;
+
+/* The work on one chunk, which runs on another thread. */
+struct backup_chunk_job {
+    struct atl_pbs_digest digest;
+    size_t size;
+};
+
+/* The access and the call are borrowed until the session is freed. */
+ATL_MUST_CHECK enum atl_code backup_session_open(struct backup_access *access, bool writes,
+                                                 struct backup_call *call,
+                                                 struct backup_session **ret_session);
+void backup_session_free(struct backup_session *session);
+bool backup_session_is_chunk_call(const struct backup_session *session, const struct backup_call *call);
+/* A chunk call takes three steps. Only the second may run on another thread. */
+ATL_MUST_CHECK enum atl_code backup_session_begin_chunk(struct backup_session *session,
+                                                        struct backup_call *call,
+                                                        struct backup_chunk_job *ret_job);
+enum atl_code backup_session_move_chunk(struct backup_session *session, struct backup_call *call,
+                                        const struct backup_chunk_job *job, struct backup_checker *checker);
+void backup_session_end_chunk(struct backup_session *session, const struct backup_chunk_job *job);
+/* Serves any other call. No chunk call may be running. */
+enum atl_code backup_session_serve(struct backup_session *session, struct backup_call *call);
+
+/* Speaks HTTP/2 on the connection until the client leaves. */
+void backup_h2_serve(struct backup_connection *connection, struct backup_session *session);
+
+#endif

@@ -1,0 +1,80 @@
+/* What the files of the store module share. All functions run in the agent's loop. */
+#ifndef BACKUP_STORE_STORES_H
+#define BACKUP_STORE_STORES_H
+
+#include "backup.h"
+#include "backup/format/key.h"
+#include "core/store/settings.h"
+#include "store/state.h"
+
+enum { BACKUP_DEFAULT_PORT = 8007 };
+
+struct backup_listener;
+struct backup_query;
+struct backup_garbage;
+
+struct backup_stores {
+    struct backup_agent *agent;
+    char *program; /* atoll-backup-store */
+    struct atl_arena arena;
+    Atoll__Datastore__V1__StoresFile *file; /* in the arena; each save replaces it */
+    struct atl_error file_error;            /* why the file could not be read; nothing is saved then */
+    struct backup_listener *listener;       /* NULL until the node has a store */
+    struct atl_timer *timer;
+    struct backup_query *queries;
+    struct backup_garbage *garbage;
+};
+
+/* --- module.c --- */
+
+/* Returns a copy of the file, to be changed and saved. The settings of its entries are not NULL. */
+Atoll__Datastore__V1__StoresFile *backup_stores_draft(const struct backup_stores *stores,
+                                                      struct atl_arena *arena);
+ATL_MUST_CHECK enum atl_code backup_stores_save(struct backup_stores *stores,
+                                                const Atoll__Datastore__V1__StoresFile *draft,
+                                                struct atl_error *err);
+/* Saves the draft unless `error` is set, and answers with Nothing or the error. */
+void backup_stores_answer(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__StoresFile *draft, struct atl_error *error);
+/* Returns NULL after it has answered that there is no such store. */
+Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__StoresFile *file,
+                                                struct atl_request *request, const char *name);
+
+/* --- listener.c --- */
+
+/* Listens as `listen` says, and creates the certificate if it is missing. Stops listening on an error. */
+ATL_MUST_CHECK enum atl_code backup_listener_start(struct backup_stores *stores,
+                                                   const Atoll__Datastore__V1__Listen *listen,
+                                                   struct atl_error *err);
+/* Starts or stops listening, as the file demands. */
+void backup_listener_follow(struct backup_stores *stores);
+void backup_listener_free(struct backup_listener *listener); /* connections continue */
+Atoll__Datastore__V1__Server *backup_listener_describe(const struct backup_stores *stores,
+                                                       struct atl_arena *arena);
+/* The connection with this process has shown valid credentials. */
+void backup_listener_trust(struct backup_listener *listener, int pid);
+bool backup_listener_blocks_login(struct backup_listener *listener, int pid, const char *user);
+void backup_listener_count_failure(struct backup_listener *listener, int pid, const char *user);
+
+/* --- schedule.c --- */
+
+/* Starts a task for a job, and answers with its UPID. */
+void backup_job_reply(struct backup_stores *stores, struct atl_request *request, const char *user,
+                      const Atoll__Datastore__V1__Job *job);
+/* Records the tasks that have ended. This replaces stores->file. */
+void backup_schedule_refresh(struct backup_stores *stores);
+void backup_schedule_tick(void *user);
+/* Makes a garbage collection of the store due. */
+void backup_schedule_note_garbage(const struct backup_stores *stores, const char *store);
+void backup_schedule_done(struct backup_stores *stores);
+
+/* --- the methods --- */
+
+void backup_serve_stores(struct backup_stores *stores);
+void backup_serve_store_server(struct backup_stores *stores);
+atl_handler_fn backup_handle_list_stores, backup_handle_get_store, backup_handle_list_snapshots;
+atl_handler_fn backup_handle_list_syncs, backup_handle_create_sync, backup_handle_update_sync,
+    backup_handle_delete_sync, backup_handle_run_sync;
+void backup_queries_done(struct backup_stores *stores);
+
+#endif

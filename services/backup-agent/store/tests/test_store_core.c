@@ -1,0 +1,182 @@
+/* The pure parts of the backup store: requests, rights, filters, the plan of a sync, and schedules. */
+#include "atl_test.h"
+
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "core/store/filter.h"
+#include "core/store/marks.h"
+#include "core/store/rights.h"
+#include "core/store/settings.h"
+#include "core/store/sync_plan.h"
+#include "core/store/upload.h"
+
+#define REQUEST_AT_EXIT ATL_CLEANUP(backup_request_done)
+
+static enum atl_code parse(struct backup_request *request, const char *head)
+{
+    enum atl_code code = backup_request_parse_head(request, head, strlen(head), NULL);
+    return code == ATL_OK ? backup_request_read_params(request, NULL, NULL) : code;
+}
+
+static void a_head_gives_path_credentials_and_parameters(void **state)
+{
+    (void)state;
+    REQUEST_AT_EXIT struct backup_request request = {0};
+    assert_int_equal(parse(&request, "GET //api2/json/backup?ns=a%2Fb&size=-1 HTTP/1.1\r\n"
+                                     "authorization: PBSAPIToken a@pve!t:s\r\n"
+                                     "Cookie: x=y; PBSAuthCookie=PVE%3Aa+b \r\n\r\n"),
+                     ATL_OK);
+    assert_string_equal(request.path, "api2/json/backup");
+    assert_string_equal(request.token, "a@pve!t=s");
+    assert_string_equal(request.ticket, "PVE:a+b");
+    assert_string_equal(backup_param_namespace(&request, "ns"), "a/b");
+    assert_int_equal(backup_params_check(&request, NULL), ATL_OK);
+    assert_int_equal(backup_param_number(&request, "size", 7), 7);
+    assert_int_equal(backup_params_check(&request, NULL), ATL_E_INVALID);
+}
+
+static void an_ambiguous_head_is_refused(void **state)
+{
+    (void)state;
+    static const char *const heads[] = {
+        "GET / HTTP/2\r\n\r\n",
+        "GET /%00 HTTP/1.1\r\n\r\n",
+        "GET / HTTP/1.1\nA: b\r\n\r\n",
+        "GET / HTTP/1.1\r\nA : b\r\n\r\n",
+        "GET / HTTP/1.1\r\nContent-Length: +1\r\n\r\n",
+        "GET / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\n",
+        "GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n",
+    };
+    for (size_t i = 0; i < ATL_COUNT(heads); i++) {
+        REQUEST_AT_EXIT struct backup_request request = {0};
+        assert_int_not_equal(parse(&request, heads[i]), ATL_OK);
+    }
+}
+
+static void an_image_with_a_gap_cannot_be_closed(void **state)
+{
+    (void)state;
+    static const uint8_t gap[ATL_PBS_DIGEST_BYTES] = {0};
+    ATL_CLEANUP(backup_upload_done) struct backup_upload upload = {0};
+    REQUEST_AT_EXIT struct backup_request request = {0};
+    struct atl_pbs_digest csum = atl_pbs_digest_of(NULL, gap, sizeof gap);
+    char text[ATL_PBS_DIGEST_TEXT_SIZE];
+    atl_pbs_digest_to_text(&csum, text);
+    ATL_FREE_AT_EXIT char *head =
+        atl_format("POST /?archive-name=a.fidx&size=5&wid=1&chunk-count=0&csum=%s HTTP/1.1\r\n\r\n", text);
+    struct backup_open_index closed;
+    struct atl_error err = {0};
+    unsigned int wid = 0;
+    assert_int_equal(parse(&request, head), ATL_OK);
+    assert_atl_ok(backup_upload_open(&upload, &request, true, NULL, &wid, &err), &err);
+    assert_int_equal(backup_upload_open(&upload, &request, true, NULL, &wid, NULL), ATL_E_INVALID);
+    assert_int_equal(backup_upload_close(&upload, &request, true, &closed, &err), ATL_E_INVALID);
+    assert_string_equal(err.text, "'a.fidx' has no chunk at position 0");
+}
+
+static void rights_follow_the_rules_of_the_namespaces(void **state)
+{
+    (void)state;
+    static const char users[] = "user:a@pve:1:0:\nacl:1:/datastore/s/team:a@pve:PVEDatastoreUser:\n"
+                                "acl:0:/datastore/s/team/own:a@pve:PVEDatastoreAdmin:\n"
+                                "acl:1:/datastore/s/team/shut:a@pve:NoAccess:\n"
+                                "acl:1:/datastore/s2:a@pve:PVEDatastoreAdmin:\n";
+    static const struct {
+        const char *ns;
+        unsigned int rights;
+    } cases[] = {{"", 0},         {"teams", 0},      {"team", 3},       {"team/x", 3},
+                 {"team/own", 7}, {"team/own/x", 3}, {"team/shut/x", 0}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_subject subject;
+    atl_subject_assume(&subject, atl_acl_parse(users, sizeof users - 1, &arena, NULL), "a@pve", &arena);
+    Atoll__Datastore__V1__AdmittedStore admitted = pb_datastore_admitted_store();
+    admitted.store = pb_datastore_store_new(&arena);
+    pb_datastore_store_set_store(admitted.store, "s");
+    assert_true(backup_rights_collect(&subject, &admitted, &arena));
+    for (size_t i = 0; i < ATL_COUNT(cases); i++)
+        assert_int_equal(backup_rights_on(&admitted, cases[i].ns), cases[i].rights);
+}
+
+static void a_filter_includes_and_then_excludes(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *filter;
+        enum atl_code code;
+        bool passes;
+    } cases[] = {{NULL, ATL_OK, true},
+                 {"type:ct", ATL_OK, false},
+                 {"exclude:type:ct", ATL_OK, true},
+                 {"group:vm/10 include:regex:^vm/1", ATL_OK, true},
+                 {"exclude:group:vm/100 type:vm", ATL_OK, false},
+                 {"type:vm type:qemu", ATL_E_INVALID, false},
+                 {"regex:(", ATL_E_INVALID, false}};
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        bool passes = false;
+        assert_int_equal(backup_filter_apply(cases[i].filter, "vm/100", &passes, NULL), cases[i].code);
+        assert_int_equal(passes, cases[i].passes);
+    }
+}
+
+static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **state)
+{
+    (void)state;
+    struct backup_sync_entry source[] = {{.snapshot = {"vm", "1", 1}, .finished = true},
+                                         {.snapshot = {"vm", "1", 4}, .finished = true},
+                                         {.snapshot = {"vm", "1", 5}, .finished = true},
+                                         {.snapshot = {"vm", "1", 6}, .finished = true, .failed = true},
+                                         {.snapshot = {"vm", "1", 7}},
+                                         {.snapshot = {"vm", "2", 9}, .finished = true}};
+    struct backup_sync_entry target[] = {
+        {.snapshot = {"ct", "1", 1}, .finished = true, .is_own = true},
+        {.snapshot = {"vm", "1", 1}, .finished = true, .is_own = true},
+        {.snapshot = {"vm", "1", 2}, .finished = true, .is_own = true},
+        {.snapshot = {"vm", "1", 3}, .finished = true, .is_own = true, .is_protected = true},
+        {.snapshot = {"vm", "2", 1}, .finished = true}};
+    static const enum backup_sync_action in_source[] = {[2] = BACKUP_SYNC_COPY, [5] = BACKUP_SYNC_BLOCKED};
+    static const enum backup_sync_action in_target[5] = {[0] = BACKUP_SYNC_REMOVE, [2] = BACKUP_SYNC_REMOVE};
+    Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
+    pb_datastore_sync_settings_set_transfer_last(&settings, 1);
+    pb_datastore_sync_settings_set_remove_vanished(&settings, true);
+    assert_int_equal(backup_sync_plan(&settings, (struct backup_sync_list){source, ATL_COUNT(source)},
+                                      (struct backup_sync_list){target, ATL_COUNT(target)}, NULL),
+                     ATL_OK);
+    for (size_t i = 0; i < ATL_COUNT(source); i++)
+        assert_int_equal(source[i].action, in_source[i]);
+    for (size_t i = 0; i < ATL_COUNT(target); i++)
+        assert_int_equal(target[i].action, in_target[i]);
+}
+
+static void the_time_of_a_verification_comes_from_its_upid(void **state)
+{
+    (void)state;
+    ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
+    atl_pbs_manifest_init(&manifest, &(const struct atl_pbs_snapshot){"vm", "100", 1});
+    assert_string_equal(backup_marks_read(&manifest).verify_state, "");
+    backup_marks_set_verified(&manifest, "ok",
+                              "UPID:n:00000001:00000002:00000003:65A1B2C3:verify:s:root@pam:");
+    assert_int_equal(backup_marks_read(&manifest).verify_time, 0x65A1B2C3);
+}
+
+static void a_missed_run_is_due(void **state)
+{
+    (void)state;
+    assert_false(backup_is_due("daily", 86400, 2 * 86400 - 1, NULL));
+    assert_true(backup_is_due("daily", 86400, 9 * 86400 + 5, NULL));
+    assert_false(backup_is_due(NULL, 0, 86400, NULL));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_head_gives_path_credentials_and_parameters),
+        cmocka_unit_test(an_ambiguous_head_is_refused),
+        cmocka_unit_test(an_image_with_a_gap_cannot_be_closed),
+        cmocka_unit_test(rights_follow_the_rules_of_the_namespaces),
+        cmocka_unit_test(a_filter_includes_and_then_excludes),
+        cmocka_unit_test(a_sync_copies_newer_snapshots_and_removes_only_its_own),
+        cmocka_unit_test(the_time_of_a_verification_comes_from_its_upid),
+        cmocka_unit_test(a_missed_run_is_due),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

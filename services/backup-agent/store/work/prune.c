@@ -1,0 +1,72 @@
+/* Removes the snapshots that a retention does not keep. */
+#include "io/zone.h"
+#include "store/work/work.h"
+
+enum atl_code backup_prune_plan(const struct backup_store *store, const struct backup_ref *group,
+                                const struct atl_retention *retention, struct atl_arena *arena,
+                                struct backup_prune_plan *ret_plan, struct atl_error *err)
+{
+    enum atl_code code = backup_snapshot_list(store, group, arena, &ret_plan->snapshots, err);
+    const struct backup_refs *snapshots = &ret_plan->snapshots;
+    struct atl_retained *marks = atl_arena_array(arena, struct atl_retained, snapshots->count + 1);
+    bool *finished = atl_arena_array(arena, bool, snapshots->count + 1);
+    for (size_t i = 0; i < snapshots->count; i++) {
+        int64_t time = snapshots->items[i].snapshot.time;
+        finished[i] = backup_snapshot_is_finished(store, &snapshots->items[i]);
+        marks[i].local_time = time + atl_zone_offset(time);
+        /* An unfinished snapshot must not take the place of a finished one. */
+        marks[i].protected = !finished[i] || backup_snapshot_is_protected(store, &snapshots->items[i]);
+    }
+    atl_retention_apply(retention, marks, snapshots->count);
+    bool has_newer = false;
+    for (size_t i = 0; i < snapshots->count; i++) {
+        if (!finished[i]) {
+            marks[i].protected = backup_snapshot_is_protected(store, &snapshots->items[i]);
+            marks[i].keep = marks[i].protected || !has_newer || atl_retention_keeps_all(retention);
+        }
+        has_newer = has_newer || finished[i];
+    }
+    ret_plan->marks = marks;
+    return code;
+}
+
+static size_t apply_plan(const struct backup_work *work, const struct backup_prune_plan *plan, bool dry_run)
+{
+    size_t removed = 0;
+    for (size_t i = 0; i < plan->snapshots.count; i++) {
+        ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&plan->snapshots.items[i], NULL);
+        struct atl_error error = {0};
+        if (plan->marks[i].keep)
+            continue;
+        if (!dry_run && backup_snapshot_remove(work->store, &plan->snapshots.items[i], &error) != ATL_OK) {
+            backup_work_warn(work, "%s", error.text);
+            continue;
+        }
+        backup_work_log(work, "%s %s", dry_run ? "would remove" : "removed", path);
+        removed++;
+    }
+    return removed;
+}
+
+enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
+                           const struct atl_retention *retention, bool dry_run, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct backup_refs groups;
+    size_t removed = 0;
+    size_t total = 0;
+    enum atl_code code = backup_group_list(work->store, scope, &arena, &groups, err);
+    for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
+        struct backup_prune_plan plan = {0};
+        code = backup_work_progress(work, (double)i / (double)groups.count, "pruning", err);
+        if (code == ATL_OK)
+            code = backup_prune_plan(work->store, &groups.items[i], retention, &arena, &plan, err);
+        if (code == ATL_OK)
+            removed += apply_plan(work, &plan, dry_run);
+        total += plan.snapshots.count;
+    }
+    if (code == ATL_OK)
+        backup_work_log(work, "%s %zu of %zu snapshots", dry_run ? "would remove" : "removed", removed,
+                        total);
+    return code;
+}

@@ -1,0 +1,111 @@
+/* The log, the progress and the threads of long operations; see work.h. */
+#include "store/work/work.h"
+
+#include <pthread.h>
+#include <sched.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "task/task.h"
+
+enum { THREADS_MIN = 4 };
+
+static ATL_PRINTF(3, 0) void write_line(const struct backup_work *work, bool warns, const char *format,
+                                        va_list arguments)
+{
+    char line[ATL_TASK_LINE_MAX];
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    if (work->task == NULL)
+        printf("%s%s\n", warns ? "WARN: " : "", line);
+    else if (warns)
+        atl_task_warn(work->task, "%s", line);
+    else
+        atl_task_log(work->task, "%s", line);
+}
+
+void backup_work_log(const struct backup_work *work, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    write_line(work, false, format, arguments);
+    va_end(arguments);
+}
+
+void backup_work_warn(const struct backup_work *work, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    write_line(work, true, format, arguments);
+    va_end(arguments);
+}
+
+enum atl_code backup_work_progress(const struct backup_work *work, double done, const char *what,
+                                   struct atl_error *err)
+{
+    if (work->task == NULL)
+        return ATL_OK;
+    atl_task_progress(work->task, done, "%s", what);
+    return atl_task_stopped(work->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped")
+                                        : ATL_OK;
+}
+
+unsigned int backup_thread_count(void)
+{
+    cpu_set_t cores;
+    int count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 0;
+    if (count > BACKUP_THREADS_MAX)
+        return BACKUP_THREADS_MAX;
+    return count < THREADS_MIN ? THREADS_MIN : (unsigned int)count;
+}
+
+struct run {
+    const struct backup_parallel *parallel;
+    atomic_size_t next;
+    atomic_bool failed;
+    struct atl_error error; /* written by the thread that sets `failed` */
+};
+
+/* `work` is NULL on the additional threads. */
+static void take_items(struct run *run, const struct backup_work *work)
+{
+    const struct backup_parallel *parallel = run->parallel;
+    struct backup_checker checker = {0};
+    struct atl_error error = {0};
+    while (!atomic_load(&run->failed)) {
+        size_t item = atomic_fetch_add(&run->next, 1);
+        if (item >= parallel->count)
+            break;
+        double done =
+            parallel->start + (parallel->end - parallel->start) * (double)item / (double)parallel->count;
+        enum atl_code code = work != NULL ? backup_work_progress(work, done, parallel->what, &error) : ATL_OK;
+        if (code == ATL_OK)
+            code = parallel->fn(parallel->user, item, &checker, &error);
+        if (code != ATL_OK && !atomic_exchange(&run->failed, true))
+            run->error = error;
+    }
+    backup_checker_done(&checker);
+}
+
+static void *run_thread(void *user)
+{
+    take_items(user, NULL);
+    return NULL;
+}
+
+enum atl_code backup_work_parallel(const struct backup_work *work, const struct backup_parallel *parallel,
+                                   struct atl_error *err)
+{
+    struct run run = {.parallel = parallel};
+    pthread_t threads[BACKUP_THREADS_MAX];
+    size_t count = 0;
+    while (count + 1 < backup_thread_count() && count + 1 < parallel->count &&
+           pthread_create(&threads[count], NULL, run_thread, &run) == 0)
+        count++;
+    take_items(&run, work);
+    while (count > 0)
+        pthread_join(threads[--count], NULL);
+    if (err != NULL && atomic_load(&run.failed))
+        *err = run.error;
+    return run.error.code;
+}

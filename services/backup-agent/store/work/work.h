@@ -1,0 +1,62 @@
+/* The long operations on a store. They run in a task, or by hand in atoll-backup-store. All of them block. */
+#ifndef BACKUP_STORE_WORK_H
+#define BACKUP_STORE_WORK_H
+
+#include "pure/retention.h"
+#include "store/data/writer.h"
+
+struct atl_task;
+
+struct backup_work {
+    const struct backup_store *store;
+    struct atl_task *task; /* NULL: the log goes to standard output */
+};
+
+/* Only the thread that began the work may call these three. */
+ATL_PRINTF(2, 3) void backup_work_log(const struct backup_work *work, const char *format, ...);
+ATL_PRINTF(2, 3) void backup_work_warn(const struct backup_work *work, const char *format, ...);
+/* Errors: CANCELLED the task was stopped. */
+ATL_MUST_CHECK enum atl_code backup_work_progress(const struct backup_work *work, double done,
+                                                  const char *what, struct atl_error *err);
+
+struct backup_parallel {
+    size_t count;
+    /* Runs once for each item, on any thread, roughly in order. An error ends all threads. */
+    enum atl_code (*fn)(void *user, size_t item, struct backup_checker *checker, struct atl_error *err);
+    void *user;
+    const char *what;  /* the text of the progress */
+    double start, end; /* the range of the progress */
+};
+ATL_MUST_CHECK enum atl_code backup_work_parallel(const struct backup_work *work,
+                                                  const struct backup_parallel *parallel,
+                                                  struct atl_error *err);
+/* The number of threads for work that needs both the disk and the processor. */
+unsigned int backup_thread_count(void);
+enum { BACKUP_THREADS_MAX = 8 };
+
+/* Removes the chunks that nothing uses. Errors: CONFLICT another collection runs; INVALID a damaged index. */
+ATL_MUST_CHECK enum atl_code backup_collect(const struct backup_work *work, struct atl_error *err);
+
+struct backup_verify {
+    struct backup_scope scope;
+    int64_t time;         /* only this snapshot; 0: all */
+    bool skip_passed;     /* skip snapshots that passed a verification ... */
+    int64_t passed_since; /* ... at this time or later */
+};
+/* Errors: STATE a snapshot is damaged. */
+ATL_MUST_CHECK enum atl_code backup_verify(const struct backup_work *work, const struct backup_verify *verify,
+                                           struct atl_error *err);
+
+struct backup_prune_plan {
+    struct backup_refs snapshots;
+    struct atl_retained *marks; /* one for each snapshot */
+};
+ATL_MUST_CHECK enum atl_code backup_prune_plan(const struct backup_store *store,
+                                               const struct backup_ref *group,
+                                               const struct atl_retention *retention, struct atl_arena *arena,
+                                               struct backup_prune_plan *ret_plan, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
+                                          const struct atl_retention *retention, bool dry_run,
+                                          struct atl_error *err);
+
+#endif
