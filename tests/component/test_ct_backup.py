@@ -383,6 +383,18 @@ class Archives(Case):
         again = path_of(self.back_up(120, "local"))
         self.assertEqual(subprocess.check_output(["tar", "-xOf", again, "./etc/vzdump/pct.fw"]), b"[OPTIONS]\nenable: 0\n")
 
+    def test_owners_survive_in_a_privileged_container_and_with_several_id_ranges(self) -> None:
+        rest.post("/pools", poolid="old")
+        self.ok(self.start_restore(127, self.pack(127, ""), rootfs="local:0", pool="old"))
+        self.assertEqual([row["vmid"] for row in rest.get("/pools/old")["members"]], [127])
+        self.assertEqual(describe(top / "local/images/127" / volumes(127)[0] / "data", 0), describe(top / "source/data", 0))
+        ranges = "".join(f"lxc.idmap: {kind} {ids}\n" for kind in "ug" for ids in ("0 100000 5", "5 110005 50000"))
+        self.ok(self.start_restore(128, self.pack(128, "unprivileged: 1\n" + ranges), rootfs="local:0"))
+        self.assertEqual((top / "local/images/128" / volumes(128)[0] / "data/z-hard").stat().st_uid,
+                         110000 + (top / "source/data/z-hard").stat().st_uid)
+        sh(f"mkdir ranges; {GNU_TAR} -C ranges -xf {path_of(self.back_up(128, 'local'))}", node.top)
+        self.assertEqual(describe(top / "ranges/data", 0), describe(top / "source/data", 0))
+
     def test_the_settings_of_a_backup_need_the_permissions_of_a_creation(self) -> None:
         user = client("user@pve", ("/vms/121", "PVEVMAdmin"), ("/storage/local", "PVEDatastoreUser"))
         for line in ("mp0: /etc,mp=/host", "dev0: /dev/zero", "hookscript: local:snippets/a", "features: fuse=1"):
