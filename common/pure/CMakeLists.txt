@@ -12,3 +12,5 @@ atl_core(atl_identity roles.c acl.c acl_text.c acl_check.c assertion.c ticket.c 
 atl_core(atl_upid upid.c)
 
 atl_core(atl_console websocket.c console_ticket.c LIBS PkgConfig::CRYPTO)
+
+atl_core(atl_replica replica_record.c LIBS atl_pure atl_proto)

@@ -15,6 +15,7 @@
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
+#include "task/unlisted.h"
 
 enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8 };
 #define KEPT_FOR      (7 * 24 * 3600) /* seconds */
@@ -61,6 +62,7 @@ struct atl_tasks {
     struct task *first;
     struct task *last;
     size_t count;
+    bool unlisted; /* see unlisted.h */
     bool closing;
 };
 
@@ -140,10 +142,20 @@ static bool move_to_history(const struct task *task)
     char dir[PATH_MAX];
     struct atl_task_info info;
     read_info(task, dir, &info);
-    if (!atl_history_add(task->tasks->history, dir, &info) && task->tasks->count <= (size_t)2 * KEPT_MAX)
+    if (!task->tasks->unlisted && !atl_history_add(task->tasks->history, dir, &info) &&
+        task->tasks->count <= (size_t)2 * KEPT_MAX)
         return false;
     atl_spool_remove(dir);
     return true;
+}
+
+/* An unlisted spool keeps only the newest task of each type and id. */
+static bool is_superseded(const struct task *task)
+{
+    for (const struct task *newer = task->next; task->tasks->unlisted && newer != NULL; newer = newer->next)
+        if (strcmp(newer->parts.type, task->parts.type) == 0 && strcmp(newer->parts.id, task->parts.id) == 0)
+            return true;
+    return false;
 }
 
 /* The oldest ended tasks leave the spool when there are too many, or when they are too old. */
@@ -156,7 +168,7 @@ static void purge_old_tasks(struct atl_tasks *tasks)
     while (*link != NULL) {
         struct task *task = *link;
         bool old = tasks->count > KEPT_MAX || now - (int64_t)task->parts.start > KEPT_FOR;
-        bool due = task->state == ATL_TASK_STOPPED && old;
+        bool due = task->state == ATL_TASK_STOPPED && (old || is_superseded(task));
         if (due && has_space)
             has_space = move_to_history(task);
         if (due && has_space) {
@@ -582,8 +594,8 @@ static enum atl_code create_folders(const struct atl_tasks *tasks, struct atl_er
     return ATL_OK;
 }
 
-enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl_tasks **ret_tasks,
-                             struct atl_error *err)
+static enum atl_code open_spool(const struct atl_tasks_options *options, const char *unlisted_dir,
+                                struct atl_tasks **ret_tasks, struct atl_error *err)
 {
     struct atl_tasks *tasks = atl_new0(struct atl_tasks);
     tasks->loop = options->loop;
@@ -591,7 +603,9 @@ enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl
     tasks->node = atl_strdup(options->node);
     tasks->run_dir = atl_strdup(options->run_dir);
     tasks->state_dir = atl_strdup(options->state_dir);
-    tasks->dir = atl_format("%s/tasks/%s", options->state_dir, options->service);
+    tasks->unlisted = unlisted_dir != NULL;
+    tasks->dir = unlisted_dir != NULL ? atl_strdup(unlisted_dir)
+                                      : atl_format("%s/tasks/%s", options->state_dir, options->service);
     tasks->lanes[0].running_max = options->running_max > 0 ? options->running_max : RUNNING_DEFAULT;
     tasks->lane_count = options->lane_count + 1;
     atl_assert(tasks->lane_count <= LANES_MAX);
@@ -618,6 +632,32 @@ enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl
     start_queued(tasks);
     *ret_tasks = tasks;
     return ATL_OK;
+}
+
+enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl_tasks **ret_tasks,
+                             struct atl_error *err)
+{
+    return open_spool(options, NULL, ret_tasks, err);
+}
+
+enum atl_code atl_tasks_open_unlisted(const struct atl_tasks_options *options, const char *dir,
+                                      struct atl_tasks **ret_tasks, struct atl_error *err)
+{
+    return open_spool(options, dir, ret_tasks, err);
+}
+
+bool atl_task_newest(const struct atl_tasks *tasks, const char *type, const char *id,
+                     struct atl_task_info *ret_info, char ret_dir[PATH_MAX])
+{
+    const struct task *newest = NULL;
+    for (const struct task *task = tasks->first; task != NULL; task = task->next)
+        if (strcmp(task->parts.type, type) == 0 && strcmp(task->parts.id, id) == 0)
+            newest = task;
+    if (newest == NULL)
+        return false;
+    read_info(newest, ret_dir, ret_info);
+    ret_info->state = newest->state;
+    return true;
 }
 
 void atl_tasks_close(struct atl_tasks **pointer)

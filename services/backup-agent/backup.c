@@ -7,11 +7,13 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/random.h"
 #include "jobs/jobs.h"
+#include "replication/replication.h"
 #include "store/module.h"
 
 static const struct backup_module *const modules[BACKUP_MODULES_MAX + 1] = {
     &backup_jobs_module,
     &backup_store_module,
+    &backup_replication_module,
     NULL,
 };
 
@@ -61,8 +63,8 @@ static void on_tree_batch(void *user)
 static void open_tree(struct backup_agent *agent)
 {
     static const char *const prefixes[] = {
-        ATL_AUTHORIZER_PREFIXES, "datacenter.cfg", "storage.cfg", "jobs.cfg",
-        "replication.cfg",       ".state/backup/", "nodes/",      NULL};
+        ATL_AUTHORIZER_PREFIXES, "datacenter.cfg",  "storage.cfg", "jobs.cfg", "replication.cfg",
+        ".state/backup/",        ".state/replica/", "nodes/",      NULL};
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/backup-agent", agent->program->state_dir);
     agent->tree_cache = atl_tree_cache_open(agent->bus, prefixes);
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);

@@ -16,12 +16,14 @@
 #include "node/push.h"
 #include "node/rpc_tasks.h"
 #include "pure/codec.h"
+#include "pure/replica_record.h"
+#include "replica/replica.h"
 #include "tree/cache_text.h"
 
 static const struct compute_module *const all_modules[] = {
-    &compute_vm_module,        &compute_ha_module,         &compute_ct_module,     &compute_node_module,
-    &compute_console_module,   &compute_schedule_module,   &compute_backup_module, &compute_vm_backup_module,
-    &compute_ct_backup_module, &compute_job_assist_module,
+    &compute_vm_module,        &compute_ha_module,         &compute_ct_module,      &compute_node_module,
+    &compute_console_module,   &compute_schedule_module,   &compute_backup_module,  &compute_vm_backup_module,
+    &compute_ct_backup_module, &compute_job_assist_module, &compute_replica_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
@@ -84,14 +86,9 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
     char own[160];
     if ((size_t)snprintf(own, sizeof own, "nodes/%s/", compute->options.node) >= sizeof own)
         return atl_fail(err, ATL_E_INVALID, "node", "the name of the node is too long");
-    const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES,
-                                    "storage.cfg",
-                                    "datacenter.cfg",
-                                    "ha/resources.cfg",
-                                    "mapping/",
-                                    "virtual-guest/",
-                                    own,
-                                    NULL};
+    const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES, "storage.cfg", "datacenter.cfg",
+                                    "ha/resources.cfg",      "mapping/",    "virtual-guest/",
+                                    ATL_REPLICA_RECORDS,     own,           NULL};
     compute->tree_cache = atl_tree_cache_open(compute->bus, prefixes);
     compute->authorizer = atl_authorizer_new(compute->bus, compute->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/compute-agent", compute->options.state_dir);

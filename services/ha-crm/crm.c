@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "io/random.h"
 #include "pure/fnv.h"
+#include "pure/replica_record.h"
 
 enum { SOON_MS = 5, TXN_DEADLINE_MS = 5000 };
 
@@ -187,9 +188,10 @@ enum atl_code crm_start(struct atl_program *program, const char *agents_folder, 
     crm->agents = agents_folder;
     if (!atl_random_bytes(&crm->incarnation, sizeof crm->incarnation))
         return atl_fail(err, ATL_E_IO, NULL, "cannot get random bytes from the kernel");
-    crm->tree_cache = atl_tree_cache_open(
-        crm->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "ha/", ATL_HA_PRIVATE, ATL_HA_STATE,
-                                        "nodes/", "datacenter.cfg", "storage.cfg", NULL});
+    crm->tree_cache =
+        atl_tree_cache_open(crm->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "ha/", ATL_HA_PRIVATE,
+                                                            ATL_HA_STATE, "nodes/", "datacenter.cfg",
+                                                            "storage.cfg", ATL_REPLICA_RECORDS, NULL});
     crm->authorizer = atl_authorizer_new(crm->bus, crm->tree_cache);
     crm->edits = atl_edits_new(crm->bus, crm->tree_cache);
     crm->cluster = atl_cluster_open(&(const struct atl_cluster_options){

@@ -149,7 +149,8 @@ static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, c
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, "local-disks",
                     "%s has disks on %s, which other nodes cannot access: if '%s' fails, the guest stays "
-                    "down until it returns. Move them to a shared storage, or accept that with local-disks=1",
+                    "down until it returns. Move them to a shared storage, replicate them, or accept that "
+                    "with local-disks=1",
                     sid, guest.disks_on, node);
 }
 

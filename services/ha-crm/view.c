@@ -183,6 +183,14 @@ static Atoll__Ha__V1__Resource *find_resource(const struct view_op *view_op, con
     return at != NULL ? *at : NULL;
 }
 
+static void read_replicas(struct view_op *view_op, uint32_t vmid)
+{
+    const struct atl_file *file =
+        atl_tree_cache_get(view_op->crm->tree_cache, atl_replica_path(vmid, view_op->arena));
+    view_op->storages.replicas =
+        file != NULL ? atl_replica_read(file->bytes, file->size, view_op->arena) : NULL;
+}
+
 static void add_guest(const char *path, const struct atl_file *file, void *user)
 {
     struct view_op *view_op = user;
@@ -196,6 +204,7 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
     pb_ha_guest_view_set_cpus(guest, config_number(file, "cores", 1) * config_number(file, "sockets", 1));
     pb_ha_guest_view_set_memory(guest, (uint64_t)config_number(file, "memory", 512) << 20);
     pb_ha_guest_view_set_bound(guest, crm_uses_host_devices(atl_tree_cache_plain(file)));
+    read_replicas(view_op, guest->vmid);
     crm_disks_index(&view_op->storages, atl_tree_cache_plain(file), view_op->members, view_op->member_count,
                     view_op->arena, guest);
     pb_ha_guest_view_set_locked(guest, has_line(file, "lock"));
@@ -324,6 +333,7 @@ void crm_disks(const struct crm *crm, const char *sid, struct atl_arena *arena,
                                         strncmp(sid, "vm:", 3) == 0 ? "qemu-server" : "lxc", sid + 3);
     const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, path);
     read_storages(&view_op);
+    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
     if (file != NULL)
         crm_disks_index(&view_op.storages, atl_tree_cache_plain(file), view_op.members, view_op.member_count,
                         arena, guest);

@@ -11,3 +11,5 @@ atl_service(storage-agent main.c storage.c job.c rpc_config.c rpc_node.c rpc_vol
 target_sources(atoll-storage-agent PRIVATE rpc_snippet.c)
 add_subdirectory(backup)
 add_subdirectory(tests)
+target_sources(storage_agent_drivers PRIVATE drivers/dir_replica.c)
+target_sources(atoll-storage-agent PRIVATE rpc_replica.c)

@@ -15,6 +15,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "copy_job.h"
 #include "core/volume_chunk.h"
+#include "rpc_replica.h"
 
 enum { MOVES_MAX = 16, ANSWER_MAX = 600, FOLDER_CHUNK = 1 << 16 /* pipe capacity */ };
 #define CHANNEL         "volume"
@@ -415,7 +416,11 @@ static void prepare_receive(struct storage_job *job)
                              "not enough space on storage '%s': the volume needs %" PRIu64 " bytes, %" PRIu64
                              " are free",
                              copy->storage->id, receive_op->used_bytes, usage.avail_bytes);
-    if (job->code == ATL_OK) {
+    const Atoll__Storage__V1__ReplicaRequest *replica =
+        ((const Atoll__Storage__V1__ReceiveRequest *)job->input)->replica;
+    if (job->code == ATL_OK && replica != NULL) {
+        job->code = storage_replica_receive(job, replica, &copy->slot);
+    } else if (job->code == ATL_OK) {
         job->code = reserve_volume(copy, &options, &job->err);
         if (options.name != NULL && (job->code == ATL_E_EXISTS || job->code == ATL_E_INVALID)) {
             options.name = NULL; /* in use or invalid for this guest: use the next free name */
@@ -485,7 +490,8 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
                                        .name = params->name,
                                        .size_bytes = params->size_bytes};
     receive_op->used_bytes = params->used_bytes;
-    if (storage_job_storage(job, params->storage, rootdir ? STORAGE_ROOTDIR : STORAGE_IMAGES) == ATL_OK)
+    if (storage_job_storage(job, params->storage, rootdir ? STORAGE_ROOTDIR : STORAGE_IMAGES) == ATL_OK &&
+        (params->replica == NULL || storage_replica_check_target(job, params->replica) == ATL_OK))
         receive_op->copy = new_move(job, params->storage);
     if (receive_op->copy == NULL) {
         storage_job_fail(job);
@@ -504,8 +510,12 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
 static void prepare_send(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
+    const Atoll__Storage__V1__ReplicaRequest *replica =
+        ((const Atoll__Storage__V1__SendRequest *)job->input)->replica;
     job->code = copy->driver->activate(copy->storage, &job->err);
-    if (job->code == ATL_OK)
+    if (job->code == ATL_OK && replica != NULL)
+        job->code = storage_replica_open(job, replica, &copy->source, &copy->source_format);
+    else if (job->code == ATL_OK)
         job->code = copy->driver->open(copy->storage, &copy->slot.volume, &copy->source, &job->err);
     if (job->code == ATL_OK && copy->source_format != STORAGE_SUBVOL)
         job->code = storage_copy_read_source(copy, copy->slot.volume.name, &job->err);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "rpc_replica.h"
 #include "storage.h"
 
 static enum storage_purpose purpose_of(const char *text)
@@ -391,6 +392,10 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"Snapshot", storage_rpc_snapshot},
         {"Rollback", storage_rpc_rollback},
         {"DeleteSnapshot", storage_rpc_delete_snapshot},
+        {"StageReplica", storage_rpc_stage_replica},
+        {"UnstageReplica", storage_rpc_unstage_replica},
+        {"SettleReplica", storage_rpc_settle_replica},
+        {"DropReplicas", storage_rpc_drop_replicas},
         {"Copy", storage_rpc_copy},
         {"Template", storage_rpc_template},
         {"Link", storage_rpc_link},

@@ -85,6 +85,8 @@ class GatewayPower(unittest.TestCase):
         values = {p["name"]: GOOD.get(p["name"], "x") for p in row["parameters"] if p["required"]}
         if "node" in values:
             values["node"] = self.env.name
+        if "/replication" in row["path"] and "id" in values:
+            values["id"] = "100-0"
         return urllib.parse.urlencode(values)
 
 

@@ -25,6 +25,7 @@ static const struct {
     {"ha", "guests under high availability, rules, nodes in maintenance"},
     {"pool", "pools of guests and storages"},
     {"qemu", "virtual machines (also: vm)"},
+    {"replication", "replication jobs; start of a guest from its replica"},
     {"storage", "storages and their volumes"},
     {"store", "files of the configuration tree (root on this node only)"},
     {"task", "running and finished tasks"},

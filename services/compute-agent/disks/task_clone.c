@@ -18,6 +18,7 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "move/handover.h"
+#include "vm/replica_hooks.h"
 
 struct clone_op {
     struct compute_vm_task *worker; /* its guest is the source */
@@ -54,6 +55,8 @@ static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_erro
         enum atl_code code = compute_guest_acquire_lock(&worker->guest, false, err);
         if (code == ATL_OK)
             code = compute_vm_read_config(worker, err);
+        if (code == ATL_OK && worker->file.main->state->lock == NULL)
+            code = compute_replica_interrupt(worker, err);
         const char *lock = code == ATL_OK ? worker->file.main->state->lock : NULL;
         bool busy = code == ATL_E_CONFLICT || compute_guest_lock_is(lock, "clone");
         if (!busy || atl_task_stopped(worker->task) || atl_clock_monotonic() > end)

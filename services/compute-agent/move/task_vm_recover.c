@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "move/move.h"
+#include "move/replica_hooks.h"
 
 static void free_noted(struct compute_vm_task *worker, const char *name)
 {
@@ -78,7 +79,12 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     }
     atl_task_log(worker->task, "this node owns the guest");
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    return code == ATL_OK && state == COMPUTE_PAUSED ? compute_move_resume_target(worker, err) : code;
+    if (code == ATL_OK && state == COMPUTE_PAUSED)
+        code = compute_move_resume_target(worker, err);
+    struct atl_error error = {0};
+    if (code == ATL_OK && compute_replica_adopt(worker, true, &error) != ATL_OK)
+        atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
+    return code;
 }
 
 enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_action_fn *fn, atl_ns limit,

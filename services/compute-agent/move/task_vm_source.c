@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "move/crash.h"
+#include "move/replica_hooks.h"
 #include "move/task_vm_source.h"
 
 static const atl_ns answer_within = 120 * ATL_SECOND;
@@ -115,6 +116,8 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
                         worker->driver->name);
     input->volumes = compute_move_volumes(&worker->file, &worker->arena, &input->volume_count);
     code = query_volumes(source, err);
+    if (code == ATL_OK)
+        code = compute_replica_plan_move(source, err);
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
     if (code == ATL_OK)
         compute_move_plan(input, &worker->arena, errors);
@@ -234,6 +237,12 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
 
 /* --- preparation --- */
 
+/* True if the source deletes the volume after the handover. A replicated volume becomes the replica. */
+static bool is_left_behind(const struct compute_move_volume *volume)
+{
+    return volume->move != COMPUTE_MOVE_NONE && volume->generation == NULL;
+}
+
 /* Sets `lock: migrate`, which blocks other changes. The handover compares the resulting revision. */
 static enum atl_code lock_guest(struct compute_move_source *source, struct atl_error *err)
 {
@@ -242,7 +251,7 @@ static enum atl_code lock_guest(struct compute_move_source *source, struct atl_e
     struct compute_file file = worker->file;
     ATL_BUF_AT_EXIT struct atl_buf note = {0};
     for (size_t i = 0; i < source->input.volume_count; i++)
-        if (source->input.volumes[i].move != COMPUTE_MOVE_NONE)
+        if (is_left_behind(&source->input.volumes[i]))
             atl_buf_printf(&note, "%s\n", source->input.volumes[i].volid);
     enum atl_code code = atl_task_write_note(worker->task, "moved", note.data != NULL ? note.data : "", err);
     if (code == ATL_OK && source->was_running)
@@ -277,6 +286,7 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     planned->has_used_bytes = volume->used_bytes > 0;
     planned->used_bytes = volume->used_bytes;
     planned->move = atl_arena_strdup(arena, compute_move_to_text(volume->move));
+    pb_qemu_moving_copy_generation(planned, arena, volume->generation);
     return planned;
 }
 
@@ -286,7 +296,9 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     Atoll__Qemu__V1__Prepare prepare = pb_qemu_prepare();
     ATL_FREE_AT_EXIT char *xml = NULL;
-    enum atl_code code = ATL_OK;
+    enum atl_code code = compute_replica_prepare_move(source, err);
+    if (code != ATL_OK)
+        return code;
     message.prepare = &prepare;
     prepare.moving =
         atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moving *, source->input.volume_count + 1);
@@ -294,7 +306,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->move != COMPUTE_MOVE_NONE)
             prepare.moving[prepare.n_moving++] = describe_volume(source, volume);
-        if (!volume->is_path)
+        if (!volume->is_path && volume->generation == NULL)
             atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid,
                          volume->move == COMPUTE_MOVE_RECREATE ? "recreated"
                                                                : compute_move_to_text(volume->move));
@@ -342,8 +354,9 @@ static void clean_up_source(struct compute_move_source *source)
         atl_task_warn(worker->task, "cannot stop the guest's process on the source node: %s", error.text);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_ENDED);
     for (size_t i = 0; i < source->input.volume_count; i++)
-        if (source->input.volumes[i].move != COMPUTE_MOVE_NONE)
+        if (is_left_behind(&source->input.volumes[i]))
             compute_guest_free_volumes(&worker->guest, &source->input.volumes[i].volid, 1);
+    compute_replica_finish_move(source);
     compute_vm_remove_run_dir(worker);
 }
 
@@ -389,13 +402,14 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
     size_t moved = 0;
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < source->input.volume_count; i++)
-        count += source->input.volumes[i].move == COMPUTE_MOVE_COPY;
+        count +=
+            source->input.volumes[i].move == COMPUTE_MOVE_COPY && is_left_behind(&source->input.volumes[i]);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->move == COMPUTE_MOVE_NONE)
             continue;
         const Atoll__Qemu__V1__Moved *to = moved < ready->n_moved ? ready->moved[moved++] : NULL;
-        if (volume->move != COMPUTE_MOVE_COPY)
+        if (volume->move != COMPUTE_MOVE_COPY || volume->generation != NULL)
             continue;
         if (to == NULL || to->offer == NULL)
             return atl_fail(err, ATL_E_UNAVAILABLE, volume->name,

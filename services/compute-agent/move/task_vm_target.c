@@ -10,6 +10,7 @@
 #include "move/crash.h"
 #include "move/handover.h"
 #include "move/move.h"
+#include "move/replica_hooks.h"
 #include "move/tunnel.h"
 
 struct target {
@@ -164,11 +165,14 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
     struct compute_vm_task *worker = &target->worker;
     Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
     moved->name = planned->name;
-    enum atl_code code =
-        has_move_mode(planned, COMPUTE_MOVE_COPY)
-            ? compute_move_receive_volume(worker, planned, moved, &target->jobs, err)
-            : compute_move_alloc_volume(worker, planned, has_move_mode(planned, COMPUTE_MOVE_RECREATE), moved,
-                                        err);
+    enum atl_code code = ATL_OK;
+    if (planned->generation != NULL)
+        moved->volid = planned->volid; /* the replica */
+    else if (has_move_mode(planned, COMPUTE_MOVE_COPY))
+        code = compute_move_receive_volume(worker, planned, moved, &target->jobs, err);
+    else
+        code = compute_move_alloc_volume(worker, planned, has_move_mode(planned, COMPUTE_MOVE_RECREATE),
+                                         moved, err);
     if (code != ATL_OK)
         return code;
     target->moved[target->moved_count++] = moved;
@@ -384,6 +388,8 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     enum atl_code code = running ? wait_state(target, err) : ATL_OK;
     if (code == ATL_OK)
         code = compute_move_jobs_done(worker, &target->jobs, err);
+    if (code == ATL_OK && running)
+        compute_replica_track_arrival(worker, target->prepare);
     if (code == ATL_OK) {
         compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
         atl_task_log(worker->task, "taking over the guest");
@@ -398,6 +404,9 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
         code = compute_move_retry(worker, compute_move_resume_target, COMPUTE_MOVE_RETRY_TIME, err);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
+    struct atl_error error = {0};
+    if (compute_replica_adopt(worker, true, &error) != ATL_OK)
+        atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
     return code;
 }
 
@@ -436,13 +445,15 @@ static void roll_back(struct target *target)
     struct compute_vm_task *worker = &target->worker;
     struct atl_error error = {0};
     const char **volumes = atl_arena_array(&worker->arena, const char *, target->moved_count + 1);
+    size_t count = 0;
     for (size_t i = 0; i < target->moved_count; i++)
-        volumes[i] = target->moved[i]->volid;
+        if (target->prepare->moving[i]->generation == NULL)
+            volumes[count++] = target->moved[i]->volid;
     if (target->started &&
         compute_move_retry(worker, compute_move_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot stop the guest's process on the target node: %s", error.text);
     compute_move_jobs_cancel(worker, &target->jobs);
-    compute_guest_free_volumes(&worker->guest, volumes, target->moved_count);
+    compute_guest_free_volumes(&worker->guest, volumes, count);
     if (target->prepare != NULL)
         compute_vm_remove_run_dir(worker);
 }

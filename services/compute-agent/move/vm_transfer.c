@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "move/crash.h"
+#include "move/replica_hooks.h"
 #include "move/task_vm_source.h"
 
 static const atl_ns poll_period = 20 * ATL_MS;
@@ -62,9 +63,9 @@ static enum atl_code limit_by_storage(struct compute_vm_task *worker, const char
     return code;
 }
 
-static enum atl_code start_mirror(struct compute_move_source *source,
-                                  const struct compute_move_volume *volume, const char *socket,
-                                  struct atl_error *err)
+enum atl_code compute_move_start_mirror(struct compute_move_source *source,
+                                        const struct compute_move_volume *volume, const char *socket,
+                                        struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     const char *name = NULL;
@@ -84,8 +85,9 @@ static enum atl_code start_mirror(struct compute_move_source *source,
         atl_arena_format(&worker->arena,
                          "{\"job-id\":\"move-%s\",\"device\":\"%s\",\"target\":"
                          "\"nbd+unix:///%s?socket=%s\",\"format\":\"raw\",\"mode\":\"existing\","
-                         "\"auto-dismiss\":false,\"sync\":\"full\",\"speed\":%" PRIu64 "}",
-                         volume->name, name, volume->name, socket, limit),
+                         "\"auto-dismiss\":false,\"sync\":\"%s\",\"speed\":%" PRIu64 "}",
+                         volume->name, name, volume->name, socket,
+                         volume->generation != NULL ? "none" : "full", limit),
         err);
 }
 
@@ -133,9 +135,12 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
     char socket[128];
     atl_ns logged_at = atl_clock_monotonic();
     enum atl_code code = open_tunnel(source, "nbd", &source->nbd, socket, err);
+    if (code == ATL_OK)
+        code = compute_replica_start_mirrors(source, socket, err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
-        if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
-            code = start_mirror(source, &source->input.volumes[i], socket, err);
+        if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
+            source->input.volumes[i].generation == NULL)
+            code = compute_move_start_mirror(source, &source->input.volumes[i], socket, err);
     for (bool ready = false; code == ATL_OK && !ready;) {
         uint64_t done = 0;
         uint64_t total = 0;

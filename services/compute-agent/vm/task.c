@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "atoll/qemu/v1/work.atl.h"
+#include "vm/replica_hooks.h"
 
 enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
@@ -49,12 +50,16 @@ enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_e
     enum atl_code code = compute_guest_acquire_lock(&worker->guest, worker->spec->user == NULL, err);
     if (code == ATL_OK)
         code = compute_vm_read_config(worker, err);
-    if (code != ATL_OK || (worker->spec->has_skiplock && worker->spec->skiplock))
+    if (code != ATL_OK)
         return code;
+    if (worker->spec->has_skiplock && worker->spec->skiplock)
+        return compute_replica_interrupt(worker, err);
     const char *lock = worker->file.main->state->lock;
     if (worker->passes_lock == NULL || !compute_guest_lock_is(lock, worker->passes_lock))
         code = compute_guest_check_unlocked(&compute_vm_kind, lock, err);
-    return code == ATL_OK ? compute_vm_check_no_readers(worker, err) : code;
+    if (code == ATL_OK)
+        code = compute_vm_check_no_readers(worker, err);
+    return code == ATL_OK ? compute_replica_interrupt(worker, err) : code;
 }
 
 void compute_vm_sleep(struct compute_vm_task *worker, atl_ns time)

@@ -6,6 +6,7 @@
 
 #include "guest/hook.h"
 #include "io/fs.h"
+#include "vm/replica_hooks.h"
 #include "vm/task.h"
 #include "vm/task_timeout.h"
 
@@ -114,7 +115,9 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
     Atoll__Qemu__V1__Config *config = worker->file.main->config;
     if (config->has_template_ && config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
-    enum atl_code code = apply_pending(worker, err);
+    enum atl_code code = compute_replica_adopt(worker, false, err);
+    if (code == ATL_OK)
+        code = apply_pending(worker, err);
     if (code != ATL_OK)
         return code;
     config = worker->file.main->config;

@@ -91,14 +91,22 @@ static const struct crm_storage *find_storage(const struct crm_storages *storage
     return NULL;
 }
 
-/* Keeps only the nodes in `list`; NULL keeps only the guest's own node. */
-static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, const char *list)
+/* A node has a local volume if it has the original or a complete replica. */
+static bool has_volume(const struct lookup_op *lookup_op, const char *node, const char *volume)
+{
+    const Atoll__Replication__V1__Record *replicas = lookup_op->storages->replicas;
+    return strcmp(node, lookup_op->guest->node) == 0 || atl_replica_serves(replicas, node, volume);
+}
+
+/* Keeps only the nodes in `list`; NULL keeps the nodes that have the local volume. */
+static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, const char *list,
+                           const char *volume)
 {
     Atoll__Ha__V1__GuestView *guest = lookup_op->guest;
     size_t kept = 0;
     for (size_t i = 0; i < guest->n_disk_node; i++)
         if (list != NULL ? crm_list_has(list, guest->disk_node[i])
-                         : strcmp(guest->disk_node[i], guest->node) == 0)
+                         : has_volume(lookup_op, guest->disk_node[i], volume))
             guest->disk_node[kept++] = guest->disk_node[i];
     if (kept < guest->n_disk_node)
         guest->disks_on = atl_arena_format(lookup_op->arena, "'%s'", storage);
@@ -128,7 +136,7 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
     const char *colon = strchr(volume, ':');
     if (volume[0] == '/') {
         if (!crm_list_has(value, "shared=1"))
-            restrict_nodes(lookup_op, volume, NULL);
+            restrict_nodes(lookup_op, volume, NULL, volume);
         return;
     }
     if (colon == NULL) /* a drive without a medium */
@@ -136,9 +144,9 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
     const char *name = atl_arena_strndup(lookup_op->arena, volume, (size_t)(colon - volume));
     const struct crm_storage *storage = find_storage(lookup_op->storages, name);
     if (storage == NULL || !storage->shared)
-        restrict_nodes(lookup_op, name, NULL);
+        restrict_nodes(lookup_op, name, NULL, volume);
     else if (storage->nodes != NULL)
-        restrict_nodes(lookup_op, name, storage->nodes);
+        restrict_nodes(lookup_op, name, storage->nodes, volume);
 }
 
 void crm_disks_index(const struct crm_storages *storages, const char *config, const char *const *nodes,

@@ -7,6 +7,7 @@
 
 #include "atoll/ha/v1/state.pb-c.h"
 #include "pure/arena.h"
+#include "pure/replica_record.h"
 
 struct crm_storage {
     const char *name;
@@ -16,6 +17,7 @@ struct crm_storage {
 struct crm_storages {
     const struct crm_storage *storage;
     size_t count;
+    const Atoll__Replication__V1__Record *replicas; /* of the guest in question, or NULL */
 };
 
 /* text is the content of storage.cfg, or NULL. The result is allocated in the arena. */

@@ -1,6 +1,7 @@
 /* Requests add, change and remove each kind of section in the files below ha/. */
 #include "atl_test.h"
 #include "atoll/ha/v1/ha.atl.h"
+#include "atoll/replication/v1/replica.msg.h"
 #include "core/config.h"
 #include "core/disks.h"
 #include "ha/settings.h"
@@ -280,6 +281,38 @@ static void disks_limit_the_recovery_nodes(void **state)
     assert_false(crm_uses_host_devices("usb0: spice\n"));
 }
 
+static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **state)
+{
+    static const char *const nodes[] = {"n1", "n2", "n3"};
+    static const struct {
+        const char *config;
+        bool complete;
+        size_t node_count;
+    } rows[] = {{"scsi0: local:100/a.qcow2\n", true, 2},
+                {"scsi0: local:100/a.qcow2\n", false, 1},
+                {"scsi0: local:100/a.qcow2\nscsi1: local:100/b.qcow2\n", true, 1}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct crm_storages storages = crm_storages_read("dir: local\n\tpath /var/lib/vz\n", &arena);
+    Atoll__Replication__V1__Record record = pb_replication_record();
+    Atoll__Replication__V1__Replica replica = pb_replication_replica();
+    Atoll__Replication__V1__ReplicaDisk disk = pb_replication_replica_disk();
+    (void)state;
+    pb_replication_replica_disk_set_volid(&disk, "local:100/a.qcow2");
+    pb_replication_replica_disk_set_generation(&disk, "0123456789abcdef");
+    pb_replication_replica_set_node(&replica, "n3");
+    pb_replication_replica_add_disk(&replica, &arena, NULL, &disk);
+    atl_replica_put(&record, &replica, &arena);
+    storages.replicas = &record;
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
+        guest.node = atl_arena_strdup(&arena, "n2");
+        replica.complete = rows[i].complete;
+        crm_disks_index(&storages, rows[i].config, nodes, ATL_COUNT(nodes), &arena, &guest);
+        assert_int_equal(guest.n_disk_node, rows[i].node_count);
+        assert_string_equal(guest.disk_node[guest.n_disk_node - 1], rows[i].node_count == 2 ? "n3" : "n2");
+    }
+}
+
 static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **state)
 {
     static const char text[] = "vm: 100\n\nvm: 101 102\n\tstate stopped\n";
@@ -320,6 +353,7 @@ int main(void)
         cmocka_unit_test(a_block_with_a_faulty_header_outlives_the_section_before_it),
         cmocka_unit_test(a_volume_is_found_anywhere_in_its_line),
         cmocka_unit_test(disks_limit_the_recovery_nodes),
+        cmocka_unit_test(only_a_complete_replica_of_all_local_disks_allows_a_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

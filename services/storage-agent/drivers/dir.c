@@ -11,6 +11,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "drivers/replica.h"
+
 enum { ENTRIES_MAX = 100000 };
 
 enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name)
@@ -300,6 +302,7 @@ static enum atl_code dir_list(const struct storage_definition *storage, enum sto
 
 const struct storage_driver storage_driver_dir = {
     .type = "dir",
+    .replicas = &storage_replica_driver_dir,
     .activate = dir_activate,
     .read_usage = dir_read_usage,
     .list = dir_list,

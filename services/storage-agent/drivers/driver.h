@@ -79,8 +79,11 @@ struct storage_source {
     const char *snapshot; /* the internal snapshot to read, or NULL */
 };
 
+struct storage_replica_driver; /* drivers/replica.h */
+
 struct storage_driver {
     const char *type;
+    const struct storage_replica_driver *replicas; /* NULL: its volumes cannot be replicated */
     /*
      * It asks a backup server and holds only snapshots (storage_volume_is_snapshot()). Such a driver lacks
      * the functions that create or change disks and files.

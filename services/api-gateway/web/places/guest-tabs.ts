@@ -5,6 +5,7 @@ import { lazy } from '../ui/lazy';
 import { t as backups } from '../words/backups';
 import { t as common } from '../words/common';
 import { t } from '../words/guest';
+import { t as places } from '../words/places';
 import { t as snapshots } from '../words/snapshots';
 
 export interface GuestProps {
@@ -40,6 +41,7 @@ export const guestTabs: GuestTab[] = [
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
+    { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), applies: isRealVm },
     { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')) },
     { name: 'agent', title: () => t('agent'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },
     { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'Sys.Audit' },

@@ -20,5 +20,6 @@ export const nodeTabs: NodeTab[] = [
     { name: 'network', title: () => t('network'), view: lazy(() => import('./node-network')) },
     { name: 'system', title: () => t('system'), view: lazy(() => import('./node-system')), needs: 'Sys.Audit' },
     { name: 'backup-stores', title: () => t('backupStores'), view: lazy(() => import('./node-backup-stores')) },
+    { name: 'replication', title: () => t('replication'), view: lazy(() => import('./node-replication')) },
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./node-tasks')) },
 ];

@@ -35,6 +35,7 @@ export const places: Place[] = [
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
     { path: '/pools/:pool?/:tab?', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, needs: ['Pool.'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, needs: ['VM.Replicate'] },
     { path: '/access/:tab?', view: lazy(() => import('./access')), title: () => t('access'), tab: true, needs: ['Sys.Audit', 'User.', 'Group.', 'Permissions.'] },
     { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, needs: ['Mapping.'] },
     { path: '/settings', view: lazy(() => import('./cluster-options')), title: () => t('settings'), tab: true, needs: ['Sys.Audit'] },

@@ -33,7 +33,9 @@ struct compute_move_volume {
     const char *path;
     const char *format; /* "raw", "qcow2" */
     uint64_t size_bytes;
-    uint64_t used_bytes; /* allocated on disk; 0: unknown */
+    uint64_t used_bytes;    /* allocated on disk; 0: unknown */
+    const char *generation; /* of its replica on the target, which the migration uses; NULL: none */
+    bool read_only;         /* with `generation`: the guest does not write it */
     /* the plan */
     enum compute_move move;
     const char *to_storage;

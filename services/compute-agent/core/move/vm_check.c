@@ -13,7 +13,9 @@
 static void plan_local(const struct compute_move_input *input, struct compute_move_volume *volume,
                        struct atl_errors *errors)
 {
-    if (volume->cloudinit)
+    if (volume->generation != NULL && (!input->running || volume->read_only))
+        volume->move = COMPUTE_MOVE_COPY;
+    else if (volume->cloudinit)
         volume->move = COMPUTE_MOVE_RECREATE;
     else if (compute_volume_is_base(volume->volid) || compute_volume_is_linked(volume->volid))
         atl_errors_add(errors, volume->name,
@@ -28,7 +30,7 @@ static void plan_local(const struct compute_move_input *input, struct compute_mo
         atl_errors_add(errors, volume->name,
                        "cannot migrate an EFI disk on the local storage '%s' while the guest is running",
                        volume->storage);
-    else if (!input->with_local_disks)
+    else if (!input->with_local_disks && volume->generation == NULL)
         atl_errors_add(
             errors, "with-local-disks",
             "%s: '%s' is on the local storage '%s'; add --with-local-disks 1 to move local disks too",
@@ -115,7 +117,7 @@ static void check_space(const struct compute_move_input *input, const struct com
             continue;
         if (i < first)
             return;
-        need += volume->size_bytes;
+        need += volume->generation == NULL ? volume->size_bytes : 0;
     }
     if (storage->avail_bytes > 0 && need > storage->avail_bytes)
         atl_errors_add(errors, "targetstorage",

@@ -114,12 +114,13 @@ struct rights {
  * no access.
  */
 static const struct rights table[] = {
-    {"backup-agent", {""}, {"priv/"}, {"jobs.cfg", "replication.cfg", ".state/backup/"}},
+    {"backup-agent", {""}, {"priv/"}, {"jobs.cfg", "replication.cfg", ".state/replica/", ".state/backup/"}},
     {"cli", {""}, {NULL}, {""}},
     {"compute-agent",
      {""},
      {"priv/"},
-     {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/"}},
+     {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/",
+      ".state/replica/"}},
     {"config-store", {""}, {NULL}, {""}},
     {"ha-crm",
      {"", "priv/ha/"},

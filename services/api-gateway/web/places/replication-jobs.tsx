@@ -1,0 +1,115 @@
+// The replication jobs of the datacenter, a node or a guest, with their status.
+import { request } from '../app/api';
+import { findGuest } from '../app/resources';
+import { toText } from '../core/schema';
+import { nodeNames } from '../forms/choices';
+import { useFreshApi, type Row } from '../forms/data';
+import { Section, type RowAction } from '../forms/section';
+import { Loaded } from '../ui/parts';
+import { formatTime } from '../words/format';
+import { t } from '../words/replication';
+
+const JOB = '/nodes/{node}/replication/{id}';
+const LOG_REFRESH_MS = 2000;
+
+interface Scope {
+    node?: string;
+    vmid?: number;
+}
+
+const sourceOf = (row: Row) => findGuest(toText(row.guest))?.node ?? toText(row.source);
+const addressOf = (row: Row) => ({ node: sourceOf(row), id: toText(row.id) });
+const timeOf = (seconds: unknown) => (seconds ? formatTime(Number(seconds)) : '');
+
+/** A node that does not answer adds no status, but its jobs are still listed. */
+async function readJobs({ node, vmid }: Scope): Promise<Row[]> {
+    const jobs = (await request<Row[]>('GET /cluster/replication')).filter(
+        (job) => (!vmid || job.guest === vmid) && (!node || sourceOf(job) === node || job.target === node),
+    );
+    const readStatus = (source: string) =>
+        request<Row[]>('GET /nodes/{node}/replication', { node: source }).catch((): Row[] => []);
+    const statuses = (await Promise.all([...new Set(jobs.map(sourceOf))].map(readStatus))).flat();
+    return jobs.map((job) => statuses.find((status) => status.id === job.id) ?? job);
+}
+
+function State({ row }: { row: Row }) {
+    const state = t.known(toText(row.state) || 'unknown');
+    if (row.error) return <span class="bad">{`${state}: ${toText(row.error)}`}</span>;
+    return <span class={row.state === 'ok' ? 'ok' : 'muted'}>{state}</span>;
+}
+
+function Log({ row }: { row: Row }) {
+    const log = useFreshApi<Row[]>(`GET ${JOB}/log`, addressOf(row), LOG_REFRESH_MS);
+    return (
+        <Loaded from={log}>
+            {(lines) =>
+                lines.length === 0 ? (
+                    <p class="muted">{t('noLog')}</p>
+                ) : (
+                    lines.map((line) => <p key={toText(line.n)}>{toText(line.t)}</p>)
+                )
+            }
+        </Loaded>
+    );
+}
+
+function actions(): RowAction[] {
+    return [
+        {
+            name: 'run',
+            icon: 'play',
+            label: t('runNow'),
+            form: (row) => ({ method: `POST ${JOB}/schedule_now`, fixed: addressOf(row) }),
+        },
+        { name: 'log', icon: 'list', label: t('log'), view: (row) => <Log row={row} /> },
+        {
+            name: 'recover',
+            icon: 'move',
+            label: t('recover'),
+            note: t('recoverNote'),
+            form: (row) => ({
+                method: `POST ${JOB}/recover`,
+                fixed: { node: toText(row.target), id: toText(row.id) },
+            }),
+        },
+    ];
+}
+
+/** The number is that of the target among the nodes, so the jobs of a guest get different ids. */
+function proposeId(vmid: number, target: unknown): string {
+    return `${vmid}-${Math.max(0, nodeNames().indexOf(toText(target)))}`;
+}
+
+export function ReplicationJobs({ node, vmid }: Scope) {
+    return (
+        <Section
+            key={`${node} ${vmid}`}
+            title={t('replication')}
+            api="/cluster/replication"
+            id="id"
+            read={() => readJobs({ node, vmid })}
+            columns={[
+                'id',
+                { title: t('state'), cell: (row) => <State row={row} /> },
+                { title: t('direction'), cell: (row) => `${sourceOf(row)} → ${toText(row.target)}` },
+                { title: t('lastSync'), cell: (row) => timeOf(row.last_sync), minor: true },
+                { title: t('nextSync'), cell: (row) => timeOf(row.next_sync), minor: true },
+                'schedule',
+                'comment',
+            ]}
+            first={['target', 'id', 'schedule', 'rate', 'comment', 'disable']}
+            needs={vmid ? [`/vms/${vmid}`, 'VM.Replicate'] : undefined}
+            empty={t('noJobs')}
+            add={{
+                hide: ['type', 'source', 'remove_job'],
+                initial: vmid ? (values) => ({ id: proposeId(vmid, values.target) }) : {},
+            }}
+            edit={() => ({ hide: ['source', 'remove_job'] })}
+            remove={(row) => ({
+                lost: [t('lostReplica', { node: toText(row.target) })],
+                kept: [t('keptGuest')],
+            })}
+            actions={actions()}
+        />
+    );
+}

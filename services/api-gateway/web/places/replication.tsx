@@ -1,0 +1,6 @@
+// The replication jobs of the datacenter.
+import { ReplicationJobs } from './replication-jobs';
+
+export default function Replication() {
+    return <ReplicationJobs />;
+}

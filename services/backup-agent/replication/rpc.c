@@ -1,0 +1,354 @@
+/* /cluster/replication and /nodes/{node}/replication. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/replication/v1/replica.msg.h"
+#include "atoll/replication/v1/replication.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "io/zone.h"
+#include "replication/replication.h"
+
+static enum atl_code require(struct backup_agent *agent, struct atl_request *request, const char *id,
+                             const char *privilege, struct atl_error *err)
+{
+    const char *const any[] = {privilege, NULL};
+    const char *path = atl_arena_format(atl_request_arena(request), "/vms/%lu", strtoul(id, NULL, 10));
+    return atl_authorizer_require(agent->authorizer, atl_request_principal(request), path, any, err);
+}
+
+/* Checks the privilege (NULL: none) on the job's guest, reads the tree and finds the job. */
+static struct backup_replication_job *open_job(struct backup_agent *agent, struct atl_request *request,
+                                               const char *id, const char *privilege,
+                                               struct backup_replication_view *view, struct atl_error *err)
+{
+    if ((privilege != NULL && require(agent, request, id, privilege, err) != ATL_OK) ||
+        backup_replication_view_read(agent, atl_request_arena(request), view, err) != ATL_OK)
+        return NULL;
+    struct backup_replication_job *job = backup_replication_find(&view->config, id);
+    if (job == NULL)
+        (void)atl_fail(err, ATL_E_ABSENT, "id", "no such replication job '%s'", id);
+    return job;
+}
+
+/* Like open_job(), for a job of this node. Fails the request and returns NULL on an error. */
+static struct backup_replication_job *open_own_job(struct backup_agent *agent, struct atl_request *request,
+                                                   const char *id, const char *privilege,
+                                                   struct backup_replication_view *view)
+{
+    struct atl_error error = {0};
+    struct backup_replication_job *job = open_job(agent, request, id, privilege, view, &error);
+    const char *runner = job != NULL ? backup_replication_runner(view, job) : NULL;
+    if (runner != NULL && strcmp(runner, agent->node) == 0)
+        return job;
+    if (runner != NULL)
+        (void)atl_fail(&error, ATL_E_ABSENT, "id", "replication job '%s' runs on node '%s'", id, runner);
+    atl_request_fail(request, &error, NULL);
+    return NULL;
+}
+
+static Atoll__Replication__V1__Job *describe_job(const struct backup_replication_job *job,
+                                                 struct atl_arena *arena)
+{
+    Atoll__Replication__V1__Job *row = pb_replication_job_new(arena);
+    row->id = job->section->id;
+    row->type = job->section->type;
+    row->target = job->section->target;
+    row->settings = job->section->settings;
+    pb_replication_job_set_guest(row, job->vmid);
+    pb_replication_job_set_jobnum(row, job->number);
+    return row;
+}
+
+/* --- the jobs --- */
+
+static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__ListJobsReply reply = pb_replication_list_jobs_reply();
+    struct backup_replication_view view;
+    struct atl_error error = {0};
+    size_t capacity = 0;
+    if (backup_replication_view_read(agent, arena, &view, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    for (size_t i = 0; i < view.config.count; i++)
+        if (require(agent, request, view.config.jobs[i].section->id, "VM.Audit", NULL) == ATL_OK)
+            pb_replication_list_jobs_reply_add_job(&reply, arena, &capacity,
+                                                   describe_job(&view.config.jobs[i], arena));
+    atl_request_reply(request, &reply.base);
+}
+
+static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Replication__V1__GetJobRequest *params = (const void *)input;
+    struct backup_replication_view view;
+    struct atl_error error = {0};
+    const struct backup_replication_job *job =
+        open_job(((struct backup_replication *)user)->agent, request, params->id, "VM.Audit", &view, &error);
+    if (job == NULL) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Replication__V1__Job *reply = describe_job(job, view.arena);
+    reply->digest = view.config.digest;
+    atl_request_reply(request, &reply->base);
+}
+
+static enum atl_code create_job(struct atl_request *request, const ProtobufCMessage *input,
+                                struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                struct atl_error *err)
+{
+    (void)errors;
+    const Atoll__Replication__V1__CreateJobRequest *params = (const void *)input;
+    uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
+    struct backup_replication_view view;
+    enum atl_code code = require(user, request, params->id, "VM.Replicate", err);
+    if (code == ATL_OK)
+        code = backup_replication_view_read(user, atl_request_arena(request), &view, err);
+    if (code != ATL_OK)
+        return code;
+    const struct backup_replication_guest *guest = backup_replication_guest(&view, vmid);
+    if (guest == NULL)
+        return atl_fail(err, ATL_E_INVALID, "id", "guest %" PRIu32 " does not exist", vmid);
+    if (!guest->is_vm)
+        return atl_fail(
+            err, ATL_E_INVALID, "id",
+            "guest %" PRIu32 " is a container, and no storage can track the changes of its volumes", vmid);
+    if (!backup_replication_is_member(&view, params->target))
+        return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", params->target);
+    code = backup_replication_add(&view.config, params, guest->node, err);
+    if (code == ATL_OK)
+        backup_replication_put_config(&view, txn);
+    return code;
+}
+
+static enum atl_code update_job(struct atl_request *request, const ProtobufCMessage *input,
+                                struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                struct atl_error *err)
+{
+    (void)errors;
+    const Atoll__Replication__V1__UpdateJobRequest *params = (const void *)input;
+    struct backup_replication_view view;
+    struct backup_replication_job *job = open_job(user, request, params->id, "VM.Replicate", &view, err);
+    if (job == NULL)
+        return err->code;
+    enum atl_code code = backup_replication_change(&view.config, job, params, err);
+    if (code == ATL_OK)
+        backup_replication_put_config(&view, txn);
+    return code;
+}
+
+static enum atl_code delete_job(struct atl_request *request, const ProtobufCMessage *input,
+                                struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                struct atl_error *err)
+{
+    (void)errors;
+    const Atoll__Replication__V1__DeleteJobRequest *params = (const void *)input;
+    struct backup_replication_view view;
+    struct backup_replication_job *job = open_job(user, request, params->id, "VM.Replicate", &view, err);
+    if (job == NULL)
+        return err->code;
+    if (params->force) {
+        backup_replication_forget(&view, job, txn);
+        return ATL_OK;
+    }
+    pb_replication_settings_set_remove_job(job->section->settings, params->keep ? "local" : "full");
+    backup_replication_put_config(&view, txn);
+    return ATL_OK;
+}
+
+static void begin_edit(struct atl_request *request, const ProtobufCMessage *input, void *user,
+                       atl_edit_fn *make)
+{
+    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    const struct atl_edit edit = {.request = request,
+                                  .input = input,
+                                  .output = &pb_task_nothing_new(atl_request_arena(request))->base,
+                                  .make = make,
+                                  .user = agent};
+    atl_edit_begin(agent->edits, &edit);
+}
+
+static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    begin_edit(request, input, user, create_job);
+}
+
+static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    begin_edit(request, input, user, update_job);
+}
+
+static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    begin_edit(request, input, user, delete_job);
+}
+
+/* --- the jobs of this node --- */
+
+static const char *state_name(const struct backup_replication *replication,
+                              const struct backup_replication_job *job,
+                              const Atoll__Replication__V1__JobState *state)
+{
+    if (job->section->settings->remove_job != NULL)
+        return "removing";
+    if (backup_replication_is_running(replication, job->section->id) ||
+        backup_replication_is_requested(replication, job->section->id))
+        return "running";
+    if (job->section->settings->disable)
+        return "disabled";
+    if (state->fail_count > 0)
+        return "error";
+    return state->last_sync > 0 ? "ok" : "new";
+}
+
+static Atoll__Replication__V1__JobStatus *describe_status(const struct backup_replication *replication,
+                                                          const struct backup_replication_view *view,
+                                                          const struct backup_replication_job *job)
+{
+    Atoll__Replication__V1__JobStatus *row = pb_replication_job_status_new(view->arena);
+    const Atoll__Replication__V1__JobState *state = backup_replication_state(view, job);
+    const struct backup_replication_guest *guest = backup_replication_guest(view, job->vmid);
+    int64_t next = 0;
+    row->job = describe_job(job, view->arena);
+    if (guest != NULL)
+        pb_replication_job_status_set_vmtype(row, guest->is_vm ? "qemu" : "lxc");
+    pb_replication_job_status_set_state(row, state_name(replication, job, state));
+    pb_replication_job_status_set_last_sync(row, state->last_sync);
+    pb_replication_job_status_set_last_try(row, state->last_try);
+    pb_replication_job_status_set_fail_count(row, state->fail_count);
+    if (backup_replication_next(job, state, atl_clock_wall_seconds(), atl_zone_offset, &next))
+        pb_replication_job_status_set_next_sync(row, next);
+    if (state->has_duration)
+        pb_replication_job_status_set_duration(row, state->duration);
+    row->error = state->error;
+    return row;
+}
+
+static void handle_list_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct backup_replication *replication = user;
+    const Atoll__Replication__V1__ListStatusRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__ListStatusReply reply = pb_replication_list_status_reply();
+    struct backup_replication_view view;
+    struct atl_error error = {0};
+    size_t capacity = 0;
+    if (backup_replication_view_read(replication->agent, arena, &view, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    for (size_t i = 0; i < view.config.count; i++) {
+        const struct backup_replication_job *job = &view.config.jobs[i];
+        if ((!params->has_guest || params->guest == job->vmid) &&
+            strcmp(backup_replication_runner(&view, job), replication->agent->node) == 0 &&
+            require(replication->agent, request, job->section->id, "VM.Audit", NULL) == ATL_OK)
+            pb_replication_list_status_reply_add_status(&reply, arena, &capacity,
+                                                        describe_status(replication, &view, job));
+    }
+    atl_request_reply(request, &reply.base);
+}
+
+static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    (void)user;
+    static const char *const names[] = {"log", "recover", "schedule_now", "status"};
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__JobIndexReply reply = pb_replication_job_index_reply();
+    for (size_t i = 0; i < ATL_COUNT(names); i++) {
+        Atoll__Replication__V1__JobIndexRow *row = pb_replication_job_index_row_new(arena);
+        row->name = row->subdir = atl_arena_strdup(arena, names[i]);
+        pb_replication_job_index_reply_add_entry(&reply, arena, NULL, row);
+    }
+    atl_request_reply(request, &reply.base);
+}
+
+static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct backup_replication *replication = user;
+    const Atoll__Replication__V1__NodeJobRequest *params = (const void *)input;
+    struct backup_replication_view view;
+    const struct backup_replication_job *job =
+        open_own_job(replication->agent, request, params->id, "VM.Audit", &view);
+    if (job != NULL)
+        atl_request_reply(request, &describe_status(replication, &view, job)->base);
+}
+
+static void handle_schedule_now(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct backup_replication *replication = user;
+    const Atoll__Replication__V1__NodeJobRequest *params = (const void *)input;
+    Atoll__Replication__V1__ScheduleNowReply reply = pb_replication_schedule_now_reply();
+    struct backup_replication_view view;
+    if (open_own_job(replication->agent, request, params->id, "VM.Replicate", &view) == NULL)
+        return;
+    backup_replication_request_run(replication, params->id);
+    reply.id = params->id;
+    atl_request_reply(request, &reply.base);
+}
+
+/* --- the log --- */
+
+struct log_op { /* in the arena of the request */
+    struct atl_request *request;
+    const Atoll__Replication__V1__ReadLogRequest *params;
+};
+
+static void on_log(const struct atl_reply *answer, void *user)
+{
+    const struct log_op *op = user;
+    const Atoll__Replication__V1__RunStatus *status = (const void *)answer->output;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    Atoll__Replication__V1__ReadLogReply reply = pb_replication_read_log_reply();
+    size_t total = answer->code == ATL_OK ? status->n_log : 0;
+    size_t capacity = 0;
+    if (answer->code != ATL_OK && answer->code != ATL_E_ABSENT) {
+        atl_request_fail(op->request, &answer->error, NULL);
+        return;
+    }
+    for (size_t i = op->params->start;
+         i < total && (op->params->limit == 0 || reply.n_line < op->params->limit); i++) {
+        Atoll__Replication__V1__LogLine *line = pb_replication_log_line_new(arena);
+        pb_replication_log_line_set_n(line, (uint32_t)i + 1);
+        line->t = status->log[i];
+        pb_replication_read_log_reply_add_line(&reply, arena, &capacity, line);
+    }
+    pb_replication_read_log_reply_set_total(&reply, (uint32_t)total);
+    atl_request_reply(op->request, &reply.base);
+}
+
+static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    static const char *const audit[] = {"Sys.Audit", NULL};
+    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    struct atl_arena *arena = atl_request_arena(request);
+    struct log_op *op = atl_arena_new(arena, struct log_op);
+    Atoll__Replication__V1__GetRunRequest query = pb_replication_get_run_request();
+    struct backup_replication_view view;
+    *op = (struct log_op){request, (const void *)input};
+    bool audits_node =
+        atl_authorizer_require(agent->authorizer, atl_request_principal(request),
+                               atl_arena_format(arena, "/nodes/%s", agent->node), audit, NULL) == ATL_OK;
+    if (open_own_job(agent, request, op->params->id, audits_node ? NULL : "VM.Audit", &view) == NULL)
+        return;
+    query.job = op->params->id;
+    (void)atl_bus_call(agent->bus, &atl_rpc_replication_v1_ReplicaRuns_Get, &query.base,
+                       &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_log, op);
+}
+
+void backup_replication_serve(struct backup_replication *replication)
+{
+    static const struct atl_handler handlers[] = {
+        {"ListJobs", handle_list},    {"CreateJob", handle_create},
+        {"GetJob", handle_get},       {"UpdateJob", handle_update},
+        {"DeleteJob", handle_delete}, {"ListStatus", handle_list_status},
+        {"JobIndex", handle_index},   {"GetStatus", handle_status},
+        {"ReadLog", handle_log},      {"ScheduleNow", handle_schedule_now},
+    };
+    atl_bus_serve(replication->agent->bus, &atl_svc_replication_v1_Replication, handlers, ATL_COUNT(handlers),
+                  replication);
+}

@@ -1,0 +1,428 @@
+/* Runs the replication jobs of this node through compute-agent, and makes jobs follow their guests. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/replication/v1/replica.msg.h"
+#include "atoll/replication/v1/replication.msg.h"
+#include "io/log.h"
+#include "io/zone.h"
+#include "pure/replica_record.h"
+#include "replication/replication.h"
+
+enum { ACTIVE_MAX = 4, POSTPONE_S = 5, REPLAN_S = 60, LOST_POLLS_MAX = 60 };
+
+static const atl_ns tick_period = 500 * ATL_MS;
+
+enum phase {
+    WAITING,   /* until not_before */
+    RUNNING,   /* the next tick polls compute-agent */
+    CALLING,   /* a call or a transaction is in flight */
+    RECORDING, /* the cache lacks the result */
+};
+
+struct backup_replication_run {
+    struct backup_replication_run *next;
+    struct backup_replication *replication;
+    char id[24];
+    uint32_t vmid;
+    char *target; /* at the start */
+    enum phase phase;
+    bool is_requested; /* run although the job is not due */
+    bool was_requested;
+    bool removes;
+    int64_t not_before;
+    int64_t started;
+    atl_ns started_at;
+    unsigned int lost_polls;
+    struct atl_revision recorded;
+};
+
+static struct backup_replication_run *find_run(const struct backup_replication *replication, const char *id)
+{
+    struct backup_replication_run *run = replication->runs;
+    while (run != NULL && strcmp(run->id, id) != 0)
+        run = run->next;
+    return run;
+}
+
+static struct backup_replication_run *get_run(struct backup_replication *replication, const char *id)
+{
+    struct backup_replication_run *run = find_run(replication, id);
+    if (run != NULL)
+        return run;
+    run = atl_new0(struct backup_replication_run);
+    *run = (struct backup_replication_run){.next = replication->runs, .replication = replication};
+    (void)atl_copy(run->id, sizeof run->id, id);
+    replication->runs = run;
+    return run;
+}
+
+static void free_run(struct backup_replication_run **link)
+{
+    struct backup_replication_run *run = *link;
+    *link = run->next;
+    free(run->target);
+    free(run);
+}
+
+void backup_replication_request_run(struct backup_replication *replication, const char *id)
+{
+    struct backup_replication_run *run = get_run(replication, id);
+    run->is_requested = true;
+    run->not_before = 0;
+    replication->has_changed = true;
+}
+
+bool backup_replication_is_running(const struct backup_replication *replication, const char *id)
+{
+    const struct backup_replication_run *run = find_run(replication, id);
+    return run != NULL && run->phase != WAITING;
+}
+
+bool backup_replication_is_requested(const struct backup_replication *replication, const char *id)
+{
+    const struct backup_replication_run *run = find_run(replication, id);
+    return run != NULL && run->is_requested;
+}
+
+/* --- the end of a run --- */
+
+static void postpone_run(struct backup_replication_run *run)
+{
+    run->phase = WAITING;
+    run->is_requested = run->is_requested || run->was_requested;
+    run->not_before = atl_clock_wall_seconds() + POSTPONE_S;
+    run->replication->has_changed = true;
+}
+
+static void on_recorded(const struct atl_txn_result *result, void *user)
+{
+    struct backup_replication_run *run = user;
+    run->phase = RECORDING;
+    run->recorded = result->revision;
+    if (result->code != ATL_OK)
+        postpone_run(run);
+}
+
+/* error NULL: the run has succeeded. */
+static void record_result(struct backup_replication_run *run, bool removes, char *error)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    struct backup_replication_view view;
+    const struct backup_replication_job *job = NULL;
+    atl_txn_init(&txn);
+    if (backup_replication_view_read(run->replication->agent, &arena, &view, NULL) == ATL_OK)
+        job = backup_replication_find(&view.config, run->id);
+    if (job == NULL || strcmp(job->section->target, run->target) != 0) { /* it was removed or reversed */
+        postpone_run(run);
+        return;
+    }
+    if (error != NULL)
+        atl_log(ATL_WARNING, "replication-failed", "replication job %s failed: %s", run->id, error);
+    if (removes && error == NULL && job->section->settings->remove_job != NULL) {
+        backup_replication_forget(&view, job, &txn);
+    } else {
+        Atoll__Replication__V1__JobState *state = backup_replication_state(&view, job);
+        atl_ns duration_ms = (atl_clock_monotonic() - run->started_at) / ATL_MS;
+        backup_replication_record(state, run->started, (double)duration_ms / 1000.0, error);
+        pb_replication_job_state_set_node(state, run->replication->agent->node);
+        pb_replication_job_state_set_removing(state, removes);
+        backup_replication_put_state(&view, run->id, state, &txn);
+    }
+    run->phase = CALLING;
+    atl_txn_send(run->replication->agent->bus, &txn, 0, on_recorded, run);
+}
+
+static void on_status(const struct atl_reply *reply, void *user)
+{
+    struct backup_replication_run *run = user;
+    const Atoll__Replication__V1__RunStatus *status = (const void *)reply->output;
+    run->phase = RUNNING;
+    if (reply->code != ATL_OK) { /* the run outlives a restart of compute-agent */
+        if (reply->code == ATL_E_ABSENT || ++run->lost_polls > LOST_POLLS_MAX)
+            record_result(run, run->removes, atl_arena_strdup(reply->arena, reply->error.text));
+        return;
+    }
+    run->lost_polls = 0;
+    run->started = status->started;
+    if (!status->running && status->postponed)
+        postpone_run(run);
+    else if (!status->running)
+        record_result(run, status->removes, status->error);
+}
+
+static void on_started(const struct atl_reply *reply, void *user)
+{
+    struct backup_replication_run *run = user;
+    ATL_FREE_AT_EXIT char *error = reply->code != ATL_OK ? atl_strdup(reply->error.text) : NULL;
+    if (error != NULL)
+        record_result(run, run->removes, error);
+    else
+        on_status(reply, run);
+}
+
+static void poll_run(struct backup_replication_run *run)
+{
+    Atoll__Replication__V1__GetRunRequest request = pb_replication_get_run_request();
+    request.job = run->id;
+    run->phase = CALLING;
+    (void)atl_bus_call(run->replication->agent->bus, &atl_rpc_replication_v1_ReplicaRuns_Get, &request.base,
+                       &(const struct atl_call_options){0}, on_status, run);
+}
+
+/* --- the start of a run --- */
+
+static char *find_obstacle(const struct backup_replication_view *view,
+                           const struct backup_replication_job *job)
+{
+    if (backup_replication_vm_node(view, job->vmid) == NULL)
+        return atl_arena_strdup(view->arena, "containers cannot be replicated");
+    if (strcmp(job->section->target, view->agent->node) == 0)
+        return atl_arena_strdup(view->arena, "the guest is on the target node");
+    if (!backup_replication_is_member(view, job->section->target))
+        return atl_arena_format(view->arena, "node '%s' is not in the cluster", job->section->target);
+    return NULL;
+}
+
+static void start_run(struct backup_replication *replication, const struct backup_replication_view *view,
+                      const struct backup_replication_job *job)
+{
+    const Atoll__Replication__V1__Settings *settings = job->section->settings;
+    struct backup_replication_run *run = get_run(replication, job->section->id);
+    Atoll__Replication__V1__Run request = pb_replication_run();
+    free(run->target);
+    run->target = atl_strdup(job->section->target);
+    run->vmid = job->vmid;
+    run->removes = settings->remove_job != NULL;
+    run->was_requested = run->is_requested;
+    run->is_requested = false;
+    run->started = atl_clock_wall_seconds();
+    run->started_at = atl_clock_monotonic();
+    run->lost_polls = 0;
+    char *obstacle = find_obstacle(view, job);
+    if (obstacle != NULL && !run->removes) {
+        record_result(run, false, obstacle);
+        return;
+    }
+    request.job = run->id;
+    request.vmid = job->vmid;
+    request.target = run->target;
+    request.remove = settings->remove_job;
+    if (run->removes && !backup_replication_is_member(view, run->target))
+        pb_replication_run_set_remove(&request, "local");
+    if (settings->has_rate && settings->rate < 1e9)
+        pb_replication_run_set_limit_kib_s(&request, (uint64_t)(settings->rate * 1e6 / 1024));
+    run->phase = CALLING;
+    (void)atl_bus_call(replication->agent->bus, &atl_rpc_replication_v1_ReplicaRuns_Start, &request.base,
+                       &(const struct atl_call_options){0}, on_started, run);
+}
+
+/* vmid 0 counts the runs of all guests. */
+static size_t count_active(const struct backup_replication *replication, uint32_t vmid)
+{
+    size_t count = 0;
+    for (const struct backup_replication_run *run = replication->runs; run != NULL; run = run->next)
+        count += run->phase != WAITING && (vmid == 0 || run->vmid == vmid);
+    return count;
+}
+
+/* Returns false if this node will not run the job. */
+static bool find_start(const struct backup_replication *replication,
+                       const struct backup_replication_view *view, const struct backup_replication_job *job,
+                       int64_t now, int64_t *ret_time)
+{
+    const struct backup_replication_run *run = find_run(replication, job->section->id);
+    if (strcmp(backup_replication_runner(view, job), replication->agent->node) != 0 ||
+        count_active(replication, job->vmid) > 0)
+        return false;
+    if (run != NULL && run->is_requested)
+        *ret_time = now;
+    else if (!backup_replication_next(job, backup_replication_state(view, job), now, atl_zone_offset,
+                                      ret_time))
+        return false;
+    if (run != NULL && run->not_before > *ret_time)
+        *ret_time = run->not_before;
+    return true;
+}
+
+/* Starts the jobs that have waited longest. */
+static void start_due_runs(struct backup_replication *replication, const struct backup_replication_view *view,
+                           int64_t now)
+{
+    for (size_t started = count_active(replication, 0); started < ACTIVE_MAX; started++) {
+        const struct backup_replication_job *first = NULL;
+        int64_t first_time = INT64_MAX;
+        for (size_t i = 0; i < view->config.count; i++) {
+            int64_t time = 0;
+            if (find_start(replication, view, &view->config.jobs[i], now, &time) && time < first_time) {
+                first = &view->config.jobs[i];
+                first_time = time;
+            }
+        }
+        if (first == NULL || first_time > now) {
+            replication->due_at = first_time < replication->due_at ? first_time : replication->due_at;
+            return;
+        }
+        start_run(replication, view, first);
+    }
+}
+
+/* --- following the guests --- */
+
+struct repair {
+    struct backup_replication_view *view;
+    struct atl_txn *txn;
+    size_t count;
+};
+
+enum { REPAIRS_MAX = 20 }; /* in one transaction */
+
+static void delete_file(struct repair *repair, const struct atl_file *file)
+{
+    if (repair->count >= REPAIRS_MAX)
+        return;
+    repair->count++;
+    atl_txn_compare(repair->txn, file->path, file->revision);
+    atl_txn_delete(repair->txn, file->path);
+}
+
+/* A new guest with the same id must not inherit the replicas. */
+static void check_record(const char *path, const struct atl_file *file, void *user)
+{
+    struct repair *repair = user;
+    uint32_t vmid = (uint32_t)strtoul(path + strlen(ATL_REPLICA_RECORDS), NULL, 10);
+    if (backup_replication_vm_node(repair->view, vmid) == NULL)
+        delete_file(repair, file);
+}
+
+static void check_state(const char *path, const struct atl_file *file, void *user)
+{
+    struct repair *repair = user;
+    if (backup_replication_find(&repair->view->config, path + strlen(ATL_REPLICA_JOB_STATES)) == NULL)
+        delete_file(repair, file);
+}
+
+static void follow_guests(struct repair *repair, int64_t now)
+{
+    struct backup_replication_view *view = repair->view;
+    for (size_t i = 0; i < view->config.count && repair->count < REPAIRS_MAX; i++) {
+        struct backup_replication_job *job = &view->config.jobs[i];
+        const struct backup_replication_guest *guest = backup_replication_guest(view, job->vmid);
+        if (guest != NULL && strcmp(guest->node, view->agent->node) != 0)
+            continue;
+        Atoll__Replication__V1__JobState *state = backup_replication_state(view, job);
+        if (!backup_replication_follow(job, guest != NULL ? guest->node : NULL, view->arena))
+            continue;
+        repair->count++;
+        if (strcmp(state->target, job->section->target) == 0)
+            continue;
+        /* The reversed job waits for its schedule, because the old node may still be busy with the guest. */
+        Atoll__Replication__V1__JobState reversed = pb_replication_job_state();
+        reversed.target = job->section->target;
+        pb_replication_job_state_set_last_try(&reversed, now);
+        backup_replication_put_state(view, job->section->id, &reversed, repair->txn);
+    }
+    if (repair->count > 0)
+        backup_replication_put_config(view, repair->txn);
+}
+
+static void on_repaired(const struct atl_txn_result *result, void *user)
+{
+    struct backup_replication *replication = user;
+    replication->is_writing = false;
+    if (result->code != ATL_OK)
+        replication->due_at = atl_clock_wall_seconds() + POSTPONE_S;
+}
+
+/* Returns true if the tree needs a change first. */
+static bool repair_tree(struct backup_replication *replication, struct backup_replication_view *view,
+                        int64_t now)
+{
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    struct repair repair = {.view = view, .txn = &txn};
+    atl_txn_init(&txn);
+    follow_guests(&repair, now);
+    atl_tree_cache_each(replication->agent->tree_cache, ATL_REPLICA_RECORDS, check_record, &repair);
+    atl_tree_cache_each(replication->agent->tree_cache, ATL_REPLICA_JOB_STATES, check_state, &repair);
+    replication->is_writing = repair.count > 0;
+    if (replication->is_writing)
+        atl_txn_send(replication->agent->bus, &txn, 0, on_repaired, replication);
+    return replication->is_writing;
+}
+
+/* --- the timer --- */
+
+static void drop_idle_runs(struct backup_replication *replication, const struct backup_replication_view *view,
+                           int64_t now)
+{
+    for (struct backup_replication_run **link = &replication->runs; *link != NULL;) {
+        const struct backup_replication_run *run = *link;
+        const struct backup_replication_job *job = backup_replication_find(&view->config, run->id);
+        bool is_ours = job != NULL && strcmp(backup_replication_runner(view, job), view->agent->node) == 0;
+        if (run->phase == WAITING && (!is_ours || (!run->is_requested && run->not_before <= now)))
+            free_run(link);
+        else
+            link = &(*link)->next;
+    }
+}
+
+static void plan_runs(struct backup_replication *replication, int64_t now)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct backup_replication_view view;
+    replication->has_changed = false;
+    replication->due_at = now + REPLAN_S;
+    if (atl_tree_cache_get(replication->agent->tree_cache, BACKUP_REPLICATION_CFG) == NULL ||
+        backup_replication_view_read(replication->agent, &arena, &view, NULL) != ATL_OK ||
+        repair_tree(replication, &view, now))
+        return;
+    drop_idle_runs(replication, &view, now);
+    start_due_runs(replication, &view, now);
+}
+
+static void on_tick(void *user)
+{
+    struct backup_replication *replication = user;
+    const struct atl_tree_cache *cache = replication->agent->tree_cache;
+    int64_t now = atl_clock_wall_seconds();
+    for (struct backup_replication_run *run = replication->runs; run != NULL; run = run->next) {
+        if (run->phase == RUNNING)
+            poll_run(run);
+        if (run->phase == RECORDING && atl_revision_reached(atl_tree_cache_revision(cache), run->recorded)) {
+            run->phase = WAITING;
+            replication->has_changed = true;
+        }
+    }
+    bool is_due = now >= replication->due_at || now < replication->due_at - REPLAN_S;
+    if ((replication->has_changed || is_due) && !replication->is_writing && !atl_tree_cache_frozen(cache))
+        plan_runs(replication, now);
+}
+
+static enum atl_code module_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
+{
+    (void)err;
+    struct backup_replication *replication = atl_new0(struct backup_replication);
+    replication->agent = agent;
+    replication->timer = atl_loop_timer(agent->loop, tick_period, tick_period, on_tick, replication);
+    backup_replication_serve(replication);
+    *ret_self = replication;
+    return ATL_OK;
+}
+
+static void module_close(void *self)
+{
+    struct backup_replication *replication = self;
+    while (replication->runs != NULL)
+        free_run(&replication->runs);
+    atl_timer_free(replication->timer);
+    free(replication);
+}
+
+static void on_tree_changed(void *self)
+{
+    ((struct backup_replication *)self)->has_changed = true;
+}
+
+const struct backup_module backup_replication_module = {
+    .open = module_open, .close = module_close, .tree_changed = on_tree_changed};

@@ -1,0 +1,2 @@
+atl_unit_test(test_replication_jobs test_jobs.c LIBS backup_replication_core)
+atl_fuzzer(fuzz_replication fuzz_replication.c LIBS backup_replication_core atl_replica)

@@ -1,0 +1,150 @@
+/* Reads the jobs, their states and the places of the guests from the tree cache, and writes changes. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/replication/v1/replication.msg.h"
+#include "pure/replica_record.h"
+#include "replication/replication.h"
+
+/* "nodes/n1/qemu-server/100.conf" */
+static void add_guest(const char *path, const struct atl_file *file, void *user)
+{
+    (void)file;
+    struct backup_replication_view *view = user;
+    const char *node = path + strlen("nodes/");
+    const char *folder = node + strcspn(node, "/");
+    bool is_vm = strncmp(folder, "/qemu-server/", strlen("/qemu-server/")) == 0;
+    if (!is_vm && strncmp(folder, "/lxc/", strlen("/lxc/")) != 0)
+        return;
+    view->guests = atl_arena_grow(view->arena, view->guests, view->guest_count, &view->guest_capacity,
+                                  sizeof *view->guests);
+    view->guests[view->guest_count++] = (struct backup_replication_guest){
+        .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
+        .is_vm = is_vm,
+        .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))};
+}
+
+static int by_vmid(const void *left, const void *right)
+{
+    uint32_t a = ((const struct backup_replication_guest *)left)->vmid;
+    uint32_t b = ((const struct backup_replication_guest *)right)->vmid;
+    return a < b ? -1 : a > b;
+}
+
+enum atl_code backup_replication_view_read(struct backup_agent *agent, struct atl_arena *arena,
+                                           struct backup_replication_view *ret_view, struct atl_error *err)
+{
+    struct backup_replication_view view = {.agent = agent, .arena = arena};
+    if (!atl_tree_cache_ready(agent->tree_cache))
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "backup-agent has not read the configuration yet");
+    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, BACKUP_REPLICATION_CFG);
+    enum atl_code code = backup_replication_read(file != NULL ? file->bytes : "",
+                                                 file != NULL ? file->size : 0, arena, &view.config, err);
+    if (code != ATL_OK)
+        return code;
+    atl_tree_cache_each(agent->tree_cache, "nodes/", add_guest, &view);
+    if (view.guest_count > 0)
+        qsort(view.guests, view.guest_count, sizeof *view.guests, by_vmid);
+    *ret_view = view;
+    return ATL_OK;
+}
+
+const struct backup_replication_guest *backup_replication_guest(const struct backup_replication_view *view,
+                                                                uint32_t vmid)
+{
+    const struct backup_replication_guest key = {.vmid = vmid};
+    return view->guest_count > 0 ? bsearch(&key, view->guests, view->guest_count, sizeof key, by_vmid) : NULL;
+}
+
+const char *backup_replication_vm_node(const struct backup_replication_view *view, uint32_t vmid)
+{
+    const struct backup_replication_guest *guest = backup_replication_guest(view, vmid);
+    return guest != NULL && guest->is_vm ? guest->node : NULL;
+}
+
+bool backup_replication_is_member(const struct backup_replication_view *view, const char *node)
+{
+    const struct atl_directory_node *found = atl_directory_node(view->agent->program->directory, node);
+    return strcmp(node, view->agent->node) == 0 || (found != NULL && !found->associate);
+}
+
+const char *backup_replication_runner(const struct backup_replication_view *view,
+                                      const struct backup_replication_job *job)
+{
+    const struct backup_replication_guest *guest = backup_replication_guest(view, job->vmid);
+    if (guest != NULL)
+        return guest->node;
+    /* Without the target there is nothing to clean up, so it does not matter if several nodes try. */
+    return backup_replication_is_member(view, job->section->target) ? job->section->target
+                                                                    : view->agent->node;
+}
+
+static const char *state_path(const struct backup_replication_view *view, const char *id)
+{
+    return atl_arena_format(view->arena, ATL_REPLICA_JOB_STATES "%s", id);
+}
+
+Atoll__Replication__V1__JobState *backup_replication_state(const struct backup_replication_view *view,
+                                                           const struct backup_replication_job *job)
+{
+    const struct atl_file *file =
+        atl_tree_cache_get(view->agent->tree_cache, state_path(view, job->section->id));
+    Atoll__Replication__V1__JobState *state =
+        file != NULL
+            ? (void *)atl_unpack(&atl_msg_replication_v1_JobState, file->bytes, file->size, view->arena)
+            : NULL;
+    if (state != NULL && strcmp(state->target, job->section->target) == 0)
+        return state;
+    state = pb_replication_job_state_new(view->arena);
+    state->target = job->section->target;
+    return state;
+}
+
+void backup_replication_put_config(const struct backup_replication_view *view, struct atl_txn *txn)
+{
+    const struct atl_file *file = atl_tree_cache_get(view->agent->tree_cache, BACKUP_REPLICATION_CFG);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (file != NULL)
+        atl_txn_compare(txn, BACKUP_REPLICATION_CFG, file->revision);
+    else
+        atl_txn_absent(txn, BACKUP_REPLICATION_CFG);
+    backup_replication_write(&view->config, &text);
+    atl_txn_put(txn, BACKUP_REPLICATION_CFG, text.length > 0 ? text.data : "", text.length);
+}
+
+void backup_replication_put_state(const struct backup_replication_view *view, const char *id,
+                                  const Atoll__Replication__V1__JobState *state, struct atl_txn *txn)
+{
+    uint8_t *bytes = atl_arena_alloc(view->arena, protobuf_c_message_get_packed_size(&state->base));
+    atl_txn_put(txn, state_path(view, id), bytes, protobuf_c_message_pack(&state->base, bytes));
+}
+
+static void forget_replica(const struct backup_replication_view *view,
+                           const struct backup_replication_job *job, struct atl_txn *txn)
+{
+    const char *path = atl_replica_path(job->vmid, view->arena);
+    const struct atl_file *file = atl_tree_cache_get(view->agent->tree_cache, path);
+    Atoll__Replication__V1__Record *record =
+        file != NULL ? atl_replica_read(file->bytes, file->size, view->arena) : NULL;
+    if (atl_replica_find(record, job->section->target) == NULL)
+        return;
+    size_t size = 0;
+    atl_replica_remove(record, job->section->target);
+    const uint8_t *bytes = atl_replica_pack(record, view->arena, &size);
+    atl_txn_compare(txn, path, file->revision);
+    if (record->n_replica > 0)
+        atl_txn_put(txn, path, bytes, size);
+    else
+        atl_txn_delete(txn, path);
+}
+
+void backup_replication_forget(struct backup_replication_view *view, const struct backup_replication_job *job,
+                               struct atl_txn *txn)
+{
+    const char *path = state_path(view, job->section->id);
+    backup_replication_remove(&view->config, job);
+    backup_replication_put_config(view, txn);
+    if (atl_tree_cache_get(view->agent->tree_cache, path) != NULL)
+        atl_txn_delete(txn, path);
+    forget_replica(view, job, txn);
+}

@@ -1,0 +1,1 @@
+target_sources(compute_core PRIVATE plan.c)

@@ -1,0 +1,93 @@
+/* Plans a replication run. */
+#include "core/replica/plan.h"
+
+#include <string.h>
+
+#include "core/vm/disks.h"
+
+static bool is_included(const struct compute_disk *disk)
+{
+    char storage[101];
+    const Atoll__Qemu__V1__Drive *drive = disk->drive;
+    if (disk->role == COMPUTE_DISK_MEDIUM || disk->role == COMPUTE_DISK_UNUSED || disk->volid == NULL ||
+        !compute_volume_storage(disk->volid, storage, sizeof storage))
+        return false;
+    return drive == NULL || ((!drive->has_replicate || drive->replicate) && !drive->shared);
+}
+
+static enum compute_replica_writer writer_of(const struct compute_disk *disk)
+{
+    if (strcmp(disk->name, "tpmstate0") == 0)
+        return COMPUTE_REPLICA_TPM;
+    bool only_reads = disk->role == COMPUTE_DISK_CLOUDINIT ||
+                      (disk->drive != NULL && (disk->drive->ro || disk->drive->snapshot));
+    return only_reads ? COMPUTE_REPLICA_NOBODY : COMPUTE_REPLICA_QEMU;
+}
+
+struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config *config,
+                                                   struct atl_arena *arena, size_t *ret_count)
+{
+    struct compute_replica_disk *disks = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const struct compute_disk *disk = compute_disks(config, arena); disk->name != NULL; disk++) {
+        bool is_new = is_included(disk);
+        for (size_t i = 0; is_new && i < count; i++)
+            is_new = strcmp(disks[i].volid, disk->volid) != 0;
+        if (!is_new)
+            continue;
+        disks = atl_arena_grow(arena, disks, count, &capacity, sizeof *disks);
+        disks[count++] =
+            (struct compute_replica_disk){.name = disk->name,
+                                          .volid = atl_arena_strdup(arena, disk->volid),
+                                          .writer = writer_of(disk),
+                                          .has_iothread = disk->drive != NULL && disk->drive->iothread};
+    }
+    *ret_count = count;
+    return disks;
+}
+
+static const char *reason_for_whole(const struct compute_replica_disk *disk)
+{
+    if (disk->known == NULL || disk->known->generation == NULL)
+        return "the target has no replica of it";
+    if (disk->known->size_bytes != disk->size_bytes)
+        return "its size has changed";
+    if (disk->writer != COMPUTE_REPLICA_QEMU)
+        return "QEMU does not track its changes";
+    if (disk->has_bitmap)
+        return NULL;
+    return strcmp(disk->format, "qcow2") == 0 ? "its dirty bitmap is missing or damaged"
+                                              : "a raw image has a dirty bitmap only while the VM runs";
+}
+
+enum compute_replica_method compute_replica_choose(const struct compute_replica_disk *disk,
+                                                   const char **ret_reason)
+{
+    const Atoll__Replication__V1__ReplicaDisk *known = disk->known;
+    *ret_reason = reason_for_whole(disk);
+    if (known != NULL && known->generation != NULL && known->stamp != NULL && disk->stamp != NULL &&
+        strcmp(known->stamp, disk->stamp) == 0)
+        return COMPUTE_REPLICA_UNCHANGED;
+    if (*ret_reason != NULL)
+        return COMPUTE_REPLICA_WHOLE;
+    /* A running guest may write after QEMU has counted. */
+    return disk->stamp != NULL && disk->dirty_bytes == 0 ? COMPUTE_REPLICA_UNCHANGED
+                                                         : COMPUTE_REPLICA_DIFFERENCE;
+}
+
+bool compute_replica_bitmap_is_obsolete(const char *bitmap, const Atoll__Replication__V1__Record *record,
+                                        const char *volid)
+{
+    if (strncmp(bitmap, COMPUTE_REPLICA_BITMAP, strlen(COMPUTE_REPLICA_BITMAP)) != 0)
+        return false;
+    for (size_t i = 0; record != NULL && i < record->n_replica; i++) {
+        for (size_t k = 0; k < record->replica[i]->n_disk; k++) {
+            const Atoll__Replication__V1__ReplicaDisk *disk = record->replica[i]->disk[k];
+            if (disk->generation != NULL && strcmp(disk->volid, volid) == 0 &&
+                strcmp(disk->generation, bitmap + strlen(COMPUTE_REPLICA_BITMAP)) == 0)
+                return false;
+        }
+    }
+    return true;
+}

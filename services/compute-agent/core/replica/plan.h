@@ -1,0 +1,51 @@
+/* Decides which disks of a VM a replication run sends, and how. Pure. */
+#ifndef COMPUTE_CORE_REPLICA_PLAN_H
+#define COMPUTE_CORE_REPLICA_PLAN_H
+
+#include "atoll/replication/v1/replica.pb-c.h"
+#include "core/vm/config.h"
+
+#define COMPUTE_REPLICA_BITMAP "atoll-replica-" /* followed by the generation at which it began */
+
+enum compute_replica_writer {
+    COMPUTE_REPLICA_QEMU,   /* QEMU writes the volume, and tracks the changes */
+    COMPUTE_REPLICA_TPM,    /* swtpm writes it */
+    COMPUTE_REPLICA_NOBODY, /* the guest only reads it */
+};
+
+enum compute_replica_method { COMPUTE_REPLICA_UNCHANGED, COMPUTE_REPLICA_DIFFERENCE, COMPUTE_REPLICA_WHOLE };
+
+struct compute_replica_disk {
+    const char *name; /* "scsi0" */
+    char *volid;
+    enum compute_replica_writer writer;
+    bool has_iothread;
+    /* reported by the storage-agent and the file system */
+    const char *path;
+    const char *format;
+    uint64_t size_bytes;
+    uint64_t used_bytes;
+    char *stamp;                                      /* NULL while the guest may write the volume */
+    const Atoll__Replication__V1__ReplicaDisk *known; /* what the target has, or NULL */
+    /* reported by QEMU */
+    const char *node;
+    bool has_bitmap; /* a usable one, since known->generation */
+    uint64_t dirty_bytes;
+    /* the run */
+    enum compute_replica_method method;
+    const char *image; /* the staged image; NULL: none */
+};
+
+/* Lists the volumes that replication includes if their storage is local, each once, in the arena. */
+struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config *config,
+                                                   struct atl_arena *arena, size_t *ret_count);
+
+/* *ret_reason explains COMPUTE_REPLICA_WHOLE, for the log. */
+enum compute_replica_method compute_replica_choose(const struct compute_replica_disk *disk,
+                                                   const char **ret_reason);
+
+/* True for a bitmap of replication that no replica in the record (may be NULL) needs. */
+bool compute_replica_bitmap_is_obsolete(const char *bitmap, const Atoll__Replication__V1__Record *record,
+                                        const char *volid);
+
+#endif

@@ -1,0 +1,452 @@
+/*
+ * Replication: copies the changed blocks of all disks, as of one instant, into local images.
+ *
+ * QEMU's backup jobs do the copying. They need neither its NBD server nor a job of libvirt. The bitmap of the
+ * old generation keeps recording, so it stays valid until the record names the new one.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <pwd.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "guest/crash.h"
+#include "io/fs.h"
+#include "io/process.h"
+#include "replica/replica.h"
+
+#define JOB_PREFIX   "replica-job-"
+#define IMAGE_PREFIX "replica-out-"
+
+/* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
+enum phase { IDLE = 'i', COPYING = 'c', PAUSED = 'p' };
+
+static const atl_ns poll_period = 25 * ATL_MS;
+static const atl_ns end_within = 60 * ATL_SECOND;
+
+struct capture {
+    struct compute_vm_task *worker;
+    struct compute_replica_sync *sync; /* NULL for a clean-up */
+    struct compute_replica_monitor monitor;
+    int lock;
+    enum phase phase;
+    bool running;
+    bool has_iothread; /* QEMU 7.2 can crash if the block graph changes while an iothread writes */
+};
+
+static void capture_done(struct capture *capture)
+{
+    compute_replica_close_monitor(&capture->monitor);
+    atl_close_ptr(&capture->lock);
+}
+#define CAPTURE_AT_EXIT ATL_CLEANUP(capture_done)
+
+static const char *text_of(struct json_object *json, const char *name)
+{
+    const char *text = json_object_get_string(json_object_object_get(json, name));
+    return text != NULL ? text : "";
+}
+
+static size_t length_of(struct json_object *list)
+{
+    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+}
+
+static const char *quote(struct capture *capture, const char *text)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    atl_json_string(&out, text, strlen(text));
+    return atl_arena_strdup(&capture->worker->arena, out.data);
+}
+
+static enum atl_code command_on(struct capture *capture, const char *command, const char *key,
+                                const char *name, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *arguments = atl_format("{\"%s\":\"%s\"}", key, name);
+    return compute_replica_command(&capture->monitor, command, arguments, NULL, err);
+}
+
+/* *ret_list stays valid across other commands; the caller puts it. */
+static enum atl_code query(struct capture *capture, const char *command, const char *arguments,
+                           struct json_object **ret_list, struct atl_error *err)
+{
+    struct json_object *list = NULL;
+    enum atl_code code = compute_replica_command(&capture->monitor, command, arguments, &list, err);
+    *ret_list = code == ATL_OK ? json_object_get(list) : NULL;
+    return code;
+}
+
+/* --- pausing --- */
+
+static enum atl_code set_phase(struct capture *capture, enum phase phase, struct atl_error *err)
+{
+    const char letter = (char)phase;
+    capture->phase = phase;
+    if (pwrite(capture->lock, &letter, 1, 0) != 1)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write a lock file: %s", strerror(errno));
+    return ATL_OK;
+}
+
+static enum atl_code pause_guest(struct capture *capture, struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    enum compute_state state = COMPUTE_STOPPED;
+    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code != ATL_OK || state != COMPUTE_RUNNING)
+        return code;
+    code = set_phase(capture, PAUSED, err);
+    return code == ATL_OK ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : code;
+}
+
+static enum atl_code resume_guest(struct capture *capture, struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    enum compute_state state = COMPUTE_STOPPED;
+    if (capture->phase != PAUSED)
+        return ATL_OK;
+    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code == ATL_OK && state == COMPUTE_PAUSED)
+        code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
+    return code == ATL_OK ? set_phase(capture, COPYING, err) : code;
+}
+
+/* --- the jobs --- */
+
+struct jobs {
+    size_t count;
+    size_t copying;
+    char error[192];
+};
+
+/* verb: what to do with the jobs that have not concluded, or NULL. It also dismisses the others. */
+static enum atl_code visit_jobs(struct capture *capture, const char *verb, struct jobs *jobs,
+                                struct atl_error *err)
+{
+    struct json_object *list = NULL;
+    enum atl_code code = query(capture, "query-block-jobs", "{}", &list, err);
+    jobs->count = jobs->copying = 0;
+    for (size_t i = 0; i < length_of(list); i++) {
+        struct json_object *job = json_object_array_get_idx(list, i);
+        bool concluded = strcmp(text_of(job, "status"), "concluded") == 0;
+        if (strncmp(text_of(job, "device"), JOB_PREFIX, strlen(JOB_PREFIX)) != 0)
+            continue;
+        jobs->count++;
+        jobs->copying += !concluded && strcmp(text_of(job, "status"), "pending") != 0;
+        if (text_of(job, "error")[0] != '\0')
+            (void)atl_copy(jobs->error, sizeof jobs->error, text_of(job, "error"));
+        if (verb != NULL) /* this fails if the job has just changed its state; the caller repeats it */
+            (void)command_on(capture, concluded ? "job-dismiss" : verb, "id", text_of(job, "device"), NULL);
+    }
+    json_object_put(list);
+    return code;
+}
+
+static enum atl_code fail_job(const struct jobs *jobs, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_IO, NULL, "cannot copy the changed blocks: %s", jobs->error);
+}
+
+static enum atl_code wait_for_jobs(struct capture *capture, size_t expected, struct atl_error *err)
+{
+    for (struct jobs jobs = {0};; compute_vm_sleep(capture->worker, poll_period)) {
+        if (atl_task_stopped(capture->worker->task))
+            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+        enum atl_code code = visit_jobs(capture, NULL, &jobs, err);
+        if (code != ATL_OK)
+            return code;
+        if (jobs.count != expected)
+            return atl_fail(err, ATL_E_ABSENT, NULL, "the guest has restarted");
+        if (jobs.error[0] != '\0')
+            return fail_job(&jobs, err);
+        if (jobs.copying == 0)
+            return ATL_OK;
+    }
+}
+
+static enum atl_code close_images(struct capture *capture, struct atl_error *err)
+{
+    struct json_object *list = NULL;
+    enum atl_code code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &list, err);
+    for (size_t i = 0; code == ATL_OK && i < length_of(list); i++) {
+        const char *name = text_of(json_object_array_get_idx(list, i), "node-name");
+        if (strncmp(name, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0)
+            code = command_on(capture, "blockdev-del", "node-name", name, err);
+    }
+    json_object_put(list);
+    return code;
+}
+
+/* Removes everything that a capture has added to QEMU, except its bitmaps. */
+static enum atl_code end_jobs(struct capture *capture, bool completed, struct atl_error *err)
+{
+    const atl_ns end = atl_clock_monotonic() + end_within;
+    struct jobs jobs = {.count = 1};
+    enum atl_code code = capture->running && capture->has_iothread ? pause_guest(capture, err) : ATL_OK;
+    while (code == ATL_OK && jobs.count > 0) {
+        code = visit_jobs(capture, completed ? "job-finalize" : "job-cancel", &jobs, err);
+        if (code == ATL_OK && atl_clock_monotonic() > end)
+            code = atl_fail(err, ATL_E_DEADLINE, NULL, "QEMU does not end the copy of the disks");
+    }
+    if (code == ATL_OK)
+        code = close_images(capture, err);
+    enum atl_code resumed = resume_guest(capture, code == ATL_OK ? err : NULL);
+    if (code != ATL_OK || resumed != ATL_OK)
+        return code != ATL_OK ? code : resumed;
+    code = set_phase(capture, IDLE, err);
+    return code == ATL_OK && completed && jobs.error[0] != '\0' ? fail_job(&jobs, err) : code;
+}
+
+/* --- opening --- */
+
+static enum atl_code lock_capture(struct capture *capture, struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    enum compute_state state = COMPUTE_STOPPED;
+    char letter = IDLE;
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
+    for (size_t i = 0; i < count; i++)
+        capture->has_iothread = capture->has_iothread || drives[i].drive->iothread;
+    enum atl_code code = compute_replica_lock(worker, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
+    if (code == ATL_OK)
+        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code != ATL_OK)
+        return code;
+    capture->running = state != COMPUTE_STOPPED && worker->driver->qmp != NULL;
+    capture->phase = pread(capture->lock, &letter, 1, 0) == 1 ? (enum phase)letter : IDLE;
+    if (!capture->running)
+        return set_phase(capture, IDLE, err);
+    code = compute_replica_open_monitor(&capture->monitor, worker, true, err);
+    return code == ATL_OK && capture->phase != IDLE ? end_jobs(capture, false, err) : code;
+}
+
+static enum atl_code open_image(struct capture *capture, const char *node, const char *format,
+                                const char *path, struct atl_error *err)
+{
+    /* A staged image need not survive a crash. */
+    bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
+    const char *arguments =
+        atl_arena_format(&capture->worker->arena,
+                         "{\"driver\":\"%s\",\"node-name\":\"%s\",\"cache\":{\"no-flush\":%s},%s"
+                         "\"file\":{\"driver\":\"file\",\"filename\":%s}}",
+                         format, node, is_staged ? "true" : "false",
+                         strcmp(format, "qcow2") == 0 ? "\"backing\":null," : "", quote(capture, path));
+    return compute_replica_command(&capture->monitor, "blockdev-add", arguments, NULL, err);
+}
+
+static enum atl_code read_bitmaps(struct capture *capture, struct compute_replica_disk *disk,
+                                  struct json_object *bitmaps, struct atl_error *err)
+{
+    struct atl_arena *arena = &capture->worker->arena;
+    const char *generation = disk->known != NULL ? disk->known->generation : NULL;
+    const char *wanted = atl_arena_format(arena, COMPUTE_REPLICA_BITMAP "%s", generation ? generation : "");
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < length_of(bitmaps); i++) {
+        struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
+        const char *name = text_of(bitmap, "name");
+        if (compute_replica_bitmap_is_obsolete(name, capture->sync->record.data, disk->volid)) {
+            const char *arguments =
+                atl_arena_format(arena, "{\"node\":\"%s\",\"name\":%s}", disk->node, quote(capture, name));
+            code =
+                compute_replica_command(&capture->monitor, "block-dirty-bitmap-remove", arguments, NULL, err);
+        } else if (strcmp(name, wanted) == 0) {
+            disk->has_bitmap = strcmp(text_of(bitmap, "recording"), "true") == 0 &&
+                               strcmp(text_of(bitmap, "inconsistent"), "true") != 0;
+            disk->dirty_bytes = (uint64_t)json_object_get_int64(json_object_object_get(bitmap, "count"));
+        }
+    }
+    return code;
+}
+
+static enum atl_code find_node(struct capture *capture, struct compute_replica_disk *disk,
+                               struct json_object *nodes, struct atl_error *err)
+{
+    for (size_t i = 0; i < length_of(nodes); i++) {
+        struct json_object *node = json_object_array_get_idx(nodes, i);
+        if (strcmp(text_of(node, "drv"), disk->format) != 0 || strcmp(text_of(node, "file"), disk->path) != 0)
+            continue;
+        disk->node = atl_arena_strdup(&capture->worker->arena, text_of(node, "node-name"));
+        return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
+    }
+    return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
+}
+
+static void read_stamp(struct capture *capture, struct compute_replica_disk *disk)
+{
+    struct stat file;
+    if ((!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY) && stat(disk->path, &file) == 0)
+        disk->stamp =
+            atl_arena_format(&capture->worker->arena, "%s:%ju:%jd:%jd.%09ld", capture->worker->spec->node,
+                             (uintmax_t)file.st_ino, (intmax_t)file.st_size, (intmax_t)file.st_mtim.tv_sec,
+                             file.st_mtim.tv_nsec);
+}
+
+/* Finds the node and the bitmap of each disk, and removes obsolete bitmaps. */
+static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
+{
+    struct compute_replica_sync *sync = capture->sync;
+    struct json_object *nodes = NULL;
+    enum atl_code code = lock_capture(capture, err);
+    if (code == ATL_OK && !capture->running)
+        code = compute_replica_open_monitor(&capture->monitor, capture->worker, false, err);
+    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++) {
+        struct compute_replica_disk *disk = &sync->disks[i];
+        read_stamp(capture, disk);
+        if (!capture->running && disk->writer == COMPUTE_REPLICA_QEMU)
+            code = open_image(capture, atl_arena_format(&capture->worker->arena, "disk-%zu", i), disk->format,
+                              disk->path, err);
+    }
+    if (code == ATL_OK)
+        code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &nodes, err);
+    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+        if (sync->disks[i].writer == COMPUTE_REPLICA_QEMU)
+            code = find_node(capture, &sync->disks[i], nodes, err);
+    json_object_put(nodes);
+    return code;
+}
+
+/* --- copying --- */
+
+static bool has_job(const struct compute_replica_disk *disk)
+{
+    return disk->image != NULL && disk->writer == COMPUTE_REPLICA_QEMU;
+}
+
+static enum atl_code stage_disk(struct capture *capture, size_t index, struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    struct compute_replica_disk *disk = &capture->sync->disks[index];
+    const char *reason = NULL;
+    disk->method = compute_replica_choose(disk, &reason);
+    if (disk->method == COMPUTE_REPLICA_UNCHANGED) {
+        atl_task_log(worker->task, "%s: unchanged", disk->name);
+        return ATL_OK;
+    }
+    if (disk->method == COMPUTE_REPLICA_WHOLE)
+        atl_task_log(worker->task, "%s: full transfer, because %s", disk->name, reason);
+    else
+        atl_task_log(worker->task, "%s: incremental transfer", disk->name);
+    enum atl_code code = compute_replica_stage(capture->sync, disk, err);
+    if (code != ATL_OK || !has_job(disk))
+        return code;
+    const struct passwd *user = capture->running ? getpwnam(worker->spec->qemu_user) : NULL;
+    if (user != NULL)
+        (void)!lchown(disk->image, user->pw_uid, (gid_t)-1); /* QEMU reports it if it has no access */
+    return open_image(capture, atl_arena_format(&worker->arena, IMAGE_PREFIX "%zu", index), "qcow2",
+                      disk->image, err);
+}
+
+static void add_actions(const struct capture *capture, size_t index, struct atl_buf *out)
+{
+    const struct compute_replica_disk *disk = &capture->sync->disks[index];
+    atl_buf_printf(out,
+                   "{\"type\":\"block-dirty-bitmap-add\",\"data\":{\"node\":\"%s\",\"name\":"
+                   "\"" COMPUTE_REPLICA_BITMAP "%s\",\"persistent\":%s}},",
+                   disk->node, capture->sync->generation,
+                   strcmp(disk->format, "qcow2") == 0 ? "true" : "false");
+    atl_buf_printf(out,
+                   "{\"type\":\"blockdev-backup\",\"data\":{\"job-id\":\"" JOB_PREFIX
+                   "%zu\",\"device\":\"%s\","
+                   "\"target\":\"" IMAGE_PREFIX "%zu\",\"auto-finalize\":false,\"auto-dismiss\":false,",
+                   index, disk->node, index);
+    if (disk->method == COMPUTE_REPLICA_WHOLE)
+        atl_buf_text(out, "\"sync\":\"full\"}}");
+    else
+        atl_buf_printf(out,
+                       "\"sync\":\"bitmap\",\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPUTE_REPLICA_BITMAP
+                       "%s\"}}",
+                       disk->known->generation);
+}
+
+/* One transaction starts all jobs, so they see the disks at the same instant. */
+static enum atl_code start_jobs(struct capture *capture, size_t *ret_count, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_text(&text, "{\"actions\":[");
+    for (size_t i = 0; i < capture->sync->disk_count; i++) {
+        if (!has_job(&capture->sync->disks[i]))
+            continue;
+        atl_buf_text(&text, (*ret_count)++ > 0 ? "," : "");
+        add_actions(capture, i, &text);
+    }
+    atl_buf_text(&text, "]}");
+    return compute_replica_command(&capture->monitor, "transaction", text.data, NULL, err);
+}
+
+/* Copies the volumes that QEMU does not write. */
+static enum atl_code copy_files(struct capture *capture, enum compute_replica_writer writer,
+                                struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++) {
+        const struct compute_replica_disk *disk = &capture->sync->disks[i];
+        const char *const argv[] = {"setpriv", "--pdeathsig=TERM", "qemu-img",  "convert",    "-U",
+                                    "-n",      "--target-is-zero", "-f",        disk->format, "-O",
+                                    "qcow2",   disk->path,         disk->image, NULL};
+        if (disk->writer == writer && disk->image != NULL)
+            code = atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
+    }
+    return code;
+}
+
+static enum atl_code copy_disks(struct capture *capture, struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    size_t job_count = 0;
+    enum atl_code code = set_phase(capture, COPYING, err);
+    for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++)
+        code = stage_disk(capture, i, err);
+    if (code == ATL_OK && capture->running &&
+        (capture->has_iothread || worker->file.main->config->tpmstate0 != NULL))
+        code = pause_guest(capture, err);
+    capture->sync->time = atl_clock_wall_seconds();
+    if (code == ATL_OK)
+        code = start_jobs(capture, &job_count, err);
+    if (code == ATL_OK)
+        code = copy_files(capture, COMPUTE_REPLICA_TPM, err);
+    if (code != ATL_OK)
+        return code;
+    code = resume_guest(capture, err);
+    compute_guest_release_lock(&worker->guest);
+    compute_crash_at_step(worker->task, "replica-copying");
+    if (code == ATL_OK)
+        code = copy_files(capture, COMPUTE_REPLICA_NOBODY, err);
+    return code == ATL_OK ? wait_for_jobs(capture, job_count, err) : code;
+}
+
+enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->worker, .sync = sync, .lock = -1};
+    enum atl_code code = open_disks(&capture, err);
+    if (code != ATL_OK)
+        return code;
+    code = copy_disks(&capture, err);
+    enum atl_code ended = end_jobs(&capture, code == ATL_OK, code == ATL_OK ? err : NULL);
+    if (code == ATL_OK)
+        code = ended;
+    sync->postponed = code == ATL_E_ABSENT && capture.running; /* the guest has stopped meanwhile */
+    return code;
+}
+
+enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->worker, .sync = sync, .lock = -1};
+    return open_disks(&capture, err);
+}
+
+bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *path = compute_replica_lock_path(run_dir, vmid, COMPUTE_REPLICA_CAPTURE_LOCK, &arena);
+    char phase[2];
+    return atl_fs_read_text(path, phase, sizeof phase, NULL, NULL) == ATL_OK && phase[0] != '\0' &&
+           phase[0] != IDLE;
+}
+
+enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker, struct atl_error *err)
+{
+    CAPTURE_AT_EXIT struct capture capture = {.worker = worker, .lock = -1};
+    return lock_capture(&capture, err);
+}

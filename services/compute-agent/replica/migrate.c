@@ -1,0 +1,256 @@
+/* Replication: a migration to a node with a replica sends only the difference, and leaves a replica behind.
+ */
+#include <string.h>
+
+#include "atoll/replication/v1/replica.msg.h"
+#include "core/vm/disks.h"
+#include "move/task_vm_source.h"
+#include "pure/storage_map.h"
+#include "replica/replica.h"
+
+enum { PASSES_MAX = 4, SMALL_PASS_BYTES = 32 << 20 };
+
+static const atl_ns poll_period = 5 * ATL_MS;
+static const atl_ns run_patience = 3 * ATL_SECOND;
+static const atl_ns adopted_within = 60 * ATL_SECOND;
+
+/* A replica holds only the current state of a disk. */
+static bool has_snapshots(const struct compute_file *file)
+{
+    for (size_t i = 1; i < file->count; i++)
+        if (compute_snapshots_is_snapshot(&file->sections[i]))
+            return true;
+    return false;
+}
+
+static void mark_volume(struct compute_move_source *source, const struct compute_replica_disk *disk,
+                        const Atoll__Replication__V1__ReplicaDisk *known)
+{
+    struct compute_move_input *input = &source->input;
+    for (size_t i = 0; known != NULL && i < input->volume_count; i++) {
+        struct compute_move_volume *volume = &input->volumes[i];
+        if (strcmp(volume->volid, disk->volid) != 0 || volume->shared ||
+            strcmp(atl_storage_map(input->storages, volume->storage, &source->worker.arena),
+                   volume->storage) != 0)
+            continue;
+        volume->generation = known->generation;
+        volume->read_only = disk->writer == COMPUTE_REPLICA_NOBODY;
+    }
+}
+
+static void mark_volumes(struct compute_move_source *source, const Atoll__Replication__V1__Replica *replica)
+{
+    size_t count = 0;
+    const struct compute_replica_disk *disks =
+        compute_replica_disks(source->worker.file.main->config, &source->worker.arena, &count);
+    for (size_t i = 0; i < count; i++)
+        mark_volume(source, &disks[i], atl_replica_find_disk(replica, disks[i].volid));
+}
+
+static bool uses_replica(const struct compute_move_source *source)
+{
+    for (size_t i = 0; i < source->input.volume_count; i++)
+        if (source->input.volumes[i].generation != NULL)
+            return true;
+    return false;
+}
+
+enum atl_code compute_replica_plan_move(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    struct compute_replica_record record = {0};
+    enum atl_code code = compute_replica_adopt(worker, false, err);
+    if (code == ATL_OK)
+        code = compute_replica_read_record(worker, &record, err);
+    const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, worker->spec->move->peer);
+    if (code == ATL_OK && !has_snapshots(&worker->file))
+        mark_volumes(source, replica);
+    return code;
+}
+
+/* The copies then keep the names of their volumes, and need no second space. */
+static enum atl_code discard_replica(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    const char *target = worker->spec->move->peer;
+    struct compute_replica_record record = {0};
+    enum atl_code code = compute_replica_read_record(worker, &record, err);
+    if (code != ATL_OK || atl_replica_find(record.data, target) == NULL)
+        return code;
+    atl_task_log(worker->task, "the migration cannot use the replica on node '%s', and deletes it", target);
+    atl_replica_remove(record.data, target);
+    code = compute_replica_write_record(worker, &record, err);
+    return code == ATL_OK ? compute_replica_drop(worker, target, NULL, err) : code;
+}
+
+static enum atl_code update_replica(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    struct compute_replica_sync sync = {.worker = worker,
+                                        .target = worker->spec->move->peer,
+                                        .limit_kib_s = compute_move_source_limit(source) / 1024,
+                                        .migration = source};
+    enum atl_code code = compute_replica_sync(&sync, err);
+    /* The guest is paused for the changes after the last pass, so that pass should be short. */
+    for (int pass = 1;
+         code == ATL_OK && source->was_running && sync.sent_bytes > SMALL_PASS_BYTES && pass < PASSES_MAX;
+         pass++)
+        code = compute_replica_sync(&sync, err);
+    if (code != ATL_OK)
+        return code;
+    Atoll__Replication__V1__Replica *replica = atl_replica_find(sync.record.data, sync.target);
+    mark_volumes(source, replica);
+    if (!source->input.running)
+        return ATL_OK;
+    replica->complete = false; /* QEMU writes into it; after a failure, the next run repairs it */
+    return compute_replica_write_record(worker, &sync.record, err);
+}
+
+enum atl_code compute_replica_prepare_move(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    int lock = -1; /* held until the worker exits */
+    enum atl_code code = compute_replica_evict(worker, COMPUTE_REPLICA_RUN_LOCK, run_patience, err);
+    if (code == ATL_OK)
+        code = compute_replica_lock(worker, COMPUTE_REPLICA_RUN_LOCK, 10 * run_patience, &lock, err);
+    if (code != ATL_OK)
+        return code;
+    return uses_replica(source) ? update_replica(source, err) : discard_replica(source, err);
+}
+
+/* --- a running guest --- */
+
+static enum atl_code send_changes(struct compute_move_source *source,
+                                  const struct compute_move_volume *volume, const char *socket,
+                                  struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    const char *name = atl_arena_format(&worker->arena, "move-changes-%s", volume->name);
+    const char *node = NULL;
+    struct compute_move_job job = {0};
+    enum atl_code code = compute_move_block_name(worker, volume->name, &node, err);
+    if (code != ATL_OK)
+        return code;
+    compute_move_dismiss_mirror(worker, name);
+    code = compute_move_command(
+        worker, "drive-backup",
+        atl_arena_format(
+            &worker->arena,
+            "{\"job-id\":\"%s\",\"device\":\"%s\",\"target\":\"nbd+unix:///%s?socket=%s\","
+            "\"format\":\"raw\",\"mode\":\"existing\",\"auto-dismiss\":false,\"sync\":\"bitmap\","
+            "\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPUTE_REPLICA_BITMAP "%s\"}",
+            name, node, volume->name, socket, volume->generation),
+        err);
+    while (code == ATL_OK && !job.concluded) {
+        if (atl_task_stopped(worker->task))
+            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+        compute_vm_sleep(worker, poll_period);
+        code = compute_move_job(worker, name, &job, err);
+    }
+    if (code == ATL_OK && job.error[0] != '\0')
+        return atl_fail(err, ATL_E_IO, volume->name, "%s: %s", volume->name, job.error);
+    compute_move_dismiss_mirror(worker, name);
+    return code;
+}
+
+/* QEMU cannot start a mirror from a bitmap, so the guest must not write between the two steps. */
+enum atl_code compute_replica_start_mirrors(struct compute_move_source *source, const char *socket,
+                                            struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    const atl_ns began = atl_clock_monotonic();
+    if (!uses_replica(source))
+        return ATL_OK;
+    enum atl_code code =
+        source->was_running ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+        const struct compute_move_volume *volume = &source->input.volumes[i];
+        if (volume->generation == NULL || volume->move != COMPUTE_MOVE_MIRROR)
+            continue;
+        code = send_changes(source, volume, socket, err);
+        if (code == ATL_OK)
+            code = compute_move_start_mirror(source, volume, socket, err);
+    }
+    if (code != ATL_OK || !source->was_running)
+        return code; /* the rollback resumes the guest */
+    code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
+    atl_task_log(worker->task, "the last changes to the replica held the guest for %" PRId64 " ms",
+                 (atl_clock_monotonic() - began) / ATL_MS);
+    return code;
+}
+
+void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare)
+{
+    for (size_t i = 0; i < prepare->n_moving; i++) {
+        const Atoll__Qemu__V1__Moving *planned = prepare->moving[i];
+        const char *node = NULL;
+        struct atl_error error = {0};
+        if (planned->generation == NULL ||
+            strcmp(planned->move, compute_move_to_text(COMPUTE_MOVE_MIRROR)) != 0)
+            continue;
+        bool is_qcow2 = planned->format != NULL && strcmp(planned->format, "qcow2") == 0;
+        if (compute_move_block_name(worker, planned->name, &node, &error) != ATL_OK ||
+            compute_move_command(worker, "block-dirty-bitmap-add",
+                                 atl_arena_format(&worker->arena,
+                                                  "{\"node\":\"%s\",\"name\":\"" COMPUTE_REPLICA_BITMAP
+                                                  "%s\",\"persistent\":%s}",
+                                                  node, planned->generation, is_qcow2 ? "true" : "false"),
+                                 &error) != ATL_OK)
+            atl_task_log(worker->task, "%s: the next replication sends the whole disk: %s", planned->name,
+                         error.text);
+    }
+}
+
+/* --- after the handover --- */
+
+/* Waits until the target has adopted its replica, and so has listed this node's volumes as outdated. */
+static enum atl_code wait_for_adoption(struct compute_vm_task *worker, struct compute_replica_record *record,
+                                       struct atl_error *err)
+{
+    for (atl_ns end = atl_clock_monotonic() + adopted_within;; compute_vm_sleep(worker, 20 * poll_period)) {
+        enum atl_code code = compute_replica_read_record(worker, record, err);
+        if (code != ATL_OK || strcmp(record->data->owner, worker->spec->move->peer) == 0)
+            return code;
+        if (!record->exists || atl_clock_monotonic() > end || atl_task_stopped(worker->task))
+            return atl_fail(err, ATL_E_DEADLINE, NULL, "the target node has not taken over its replica");
+    }
+}
+
+static enum atl_code leave_replica(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    const struct compute_replica_settling how = {.role = "demote"};
+    struct compute_replica_record record = {0};
+    Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(&worker->arena);
+    replica->node = worker->spec->node;
+    pb_replication_replica_set_complete(replica, true);
+    pb_replication_replica_set_time(replica, atl_clock_wall_seconds());
+    enum atl_code code = wait_for_adoption(worker, &record, err);
+    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+        const struct compute_move_volume *volume = &source->input.volumes[i];
+        if (volume->generation == NULL)
+            continue;
+        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(&worker->arena);
+        pb_replication_replica_disk_copy_volid(disk, &worker->arena, volume->volid);
+        pb_replication_replica_disk_copy_generation(disk, &worker->arena, volume->generation);
+        pb_replication_replica_disk_set_size_bytes(disk, volume->size_bytes);
+        pb_replication_replica_add_disk(replica, &worker->arena, NULL, disk);
+        code = compute_replica_settle(worker, disk, &how, err);
+    }
+    if (code != ATL_OK)
+        return code;
+    atl_replica_put(record.data, replica, &worker->arena);
+    return compute_replica_write_record(worker, &record, err);
+}
+
+void compute_replica_finish_move(struct compute_move_source *source)
+{
+    struct atl_error error = {0};
+    if (!uses_replica(source))
+        return;
+    if (leave_replica(source, &error) == ATL_OK)
+        atl_task_log(source->worker.task, "the volumes on this node are now the guest's replica");
+    else
+        atl_task_warn(source->worker.task, "the next replication to this node sends the whole disks: %s",
+                      error.text);
+}

@@ -1,0 +1,147 @@
+/*
+ * Replication of VMs: the shared code of its workers. All functions block.
+ * docs/decisions/0020-replication.md describes the protocol.
+ */
+#ifndef COMPUTE_REPLICA_REPLICA_H
+#define COMPUTE_REPLICA_REPLICA_H
+
+#include "core/replica/plan.h"
+#include "move/replica_hooks.h"
+#include "pure/replica_record.h"
+
+struct compute_module;
+extern const struct compute_module compute_replica_module;
+
+/* The status of a run that gave way to another operation begins with this text. */
+#define COMPUTE_REPLICA_POSTPONED "postponed: "
+
+/* --- locks.c: locks of one guest on this node. A worker holds each at most once. --- */
+
+enum compute_replica_lock {
+    COMPUTE_REPLICA_RUN_LOCK,     /* a run or a migration uses the replicas */
+    COMPUTE_REPLICA_CAPTURE_LOCK, /* a run reads the disks; see compute_replica_interrupt() */
+    COMPUTE_REPLICA_ADOPT_LOCK,
+};
+
+char *compute_replica_lock_path(const char *run_dir, uint32_t vmid, enum compute_replica_lock lock,
+                                struct atl_arena *arena);
+/* Waits up to `wait`. Closing *ret_fd releases the lock. Errors: ATL_E_CONFLICT. */
+ATL_MUST_CHECK enum atl_code compute_replica_lock(struct compute_vm_task *worker,
+                                                  enum compute_replica_lock lock, atl_ns wait, int *ret_fd,
+                                                  struct atl_error *err);
+/* Stops the holder of the lock, unless it ends within `patience`. Errors: ATL_E_CONFLICT. */
+ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_vm_task *worker,
+                                                   enum compute_replica_lock lock, atl_ns patience,
+                                                   struct atl_error *err);
+
+/* --- record.c --- */
+
+struct compute_replica_record {
+    Atoll__Replication__V1__Record *data; /* if there is no file: empty, and owned by this node */
+    bool exists;
+    struct atl_revision revision;
+};
+
+ATL_MUST_CHECK enum atl_code compute_replica_read_record(struct compute_vm_task *worker,
+                                                         struct compute_replica_record *ret_record,
+                                                         struct atl_error *err);
+/*
+ * Writes the record, or deletes an empty one. Errors: ATL_E_CONFLICT the record has changed, or the guest is
+ * not on the node that the record names as its owner.
+ */
+ATL_MUST_CHECK enum atl_code compute_replica_write_record(struct compute_vm_task *worker,
+                                                          struct compute_replica_record *record,
+                                                          struct atl_error *err);
+
+/* --- volumes.c: calls to the storage-agents. node NULL is this node. --- */
+
+/* role, bitmap: see ReplicaRequest; may be NULL. Errors: ATL_E_ABSENT the node lacks the generation. */
+struct compute_replica_settling {
+    const char *node;
+    const char *role;
+    char *bitmap;
+};
+ATL_MUST_CHECK enum atl_code compute_replica_settle(struct compute_vm_task *worker,
+                                                    const Atoll__Replication__V1__ReplicaDisk *disk,
+                                                    const struct compute_replica_settling *how,
+                                                    struct atl_error *err);
+/* Removes the guest's replicas on the node, except the volumes of `kept` (may be NULL). */
+ATL_MUST_CHECK enum atl_code compute_replica_drop(struct compute_vm_task *worker, const char *node,
+                                                  const Atoll__Replication__V1__Replica *kept,
+                                                  struct atl_error *err);
+/* Checks that the node's storage-agent answers. */
+ATL_MUST_CHECK enum atl_code compute_replica_ping(struct compute_vm_task *worker, const char *node,
+                                                  struct atl_error *err);
+void compute_replica_unstage(struct compute_vm_task *worker, char *volid);
+
+/* --- a run --- */
+
+struct compute_replica_sync {
+    /* The caller sets these. */
+    struct compute_vm_task *worker;
+    const char *target;
+    uint64_t limit_kib_s;
+    const struct compute_move_source *migration; /* it has locked the guest, and selects the volumes */
+
+    struct compute_replica_record record;
+    struct compute_replica_disk *disks;
+    size_t disk_count;
+    char generation[17];
+    int64_t time;        /* of the capture */
+    uint64_t sent_bytes; /* size of the staged images */
+    bool postponed;      /* the error is not a failure */
+};
+
+/* sync.c: brings the replica on the target up to date. The caller holds the run lock. */
+ATL_MUST_CHECK enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl_error *err);
+/* sync.c: takes the guest's tree lock, and fills sync->disks. */
+ATL_MUST_CHECK enum atl_code compute_replica_lock_disks(struct compute_replica_sync *sync,
+                                                        struct atl_error *err);
+/* volumes.c */
+ATL_MUST_CHECK enum atl_code compute_replica_stage(struct compute_replica_sync *sync,
+                                                   struct compute_replica_disk *disk, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_replica_send(struct compute_replica_sync *sync,
+                                                  const struct compute_replica_disk *disk,
+                                                  struct atl_error *err);
+
+/* capture.c: stages all disks as of one instant. Releases the guest's tree lock once the copy has begun. */
+ATL_MUST_CHECK enum atl_code compute_replica_capture(struct compute_replica_sync *sync,
+                                                     struct atl_error *err);
+/* capture.c: removes the bitmaps that sync->record does not need. */
+ATL_MUST_CHECK enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync,
+                                                           struct atl_error *err);
+/* capture.c: true if a capture has begun and not ended. The agent may call it. */
+bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid);
+/* capture.c: ends the capture of a killed worker, and resumes the guest. */
+ATL_MUST_CHECK enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker,
+                                                           struct atl_error *err);
+
+/* --- monitor.c: QMP, with the guest's QEMU or, for a stopped guest, with qemu-storage-daemon --- */
+
+struct json_object;
+
+struct compute_replica_monitor {
+    struct compute_vm_task *worker;
+    struct atl_process *daemon;
+    bool daemon_ended;
+    int socket; /* to the daemon; -1: the guest runs */
+    struct atl_buf input;
+    struct json_object *answer;
+};
+
+/* Close the monitor in any case. */
+ATL_MUST_CHECK enum atl_code compute_replica_open_monitor(struct compute_replica_monitor *monitor,
+                                                          struct compute_vm_task *worker, bool running,
+                                                          struct atl_error *err);
+/* Waits until the daemon has closed its images. */
+void compute_replica_close_monitor(struct compute_replica_monitor *monitor);
+/* arguments: a JSON object. *ret_value (may be NULL) is borrowed until the next command. */
+ATL_MUST_CHECK enum atl_code compute_replica_command(struct compute_replica_monitor *monitor,
+                                                     const char *command, const char *arguments,
+                                                     struct json_object **ret_value, struct atl_error *err);
+
+/* The tasks. */
+atl_task_fn compute_replica_task_run, compute_replica_task_clean, compute_replica_task_adopt,
+    compute_replica_task_recover;
+
+#endif

@@ -1,0 +1,263 @@
+/* The replication module of the agent: starts runs, and cleans up after killed workers and moved guests. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "atoll/qemu/v1/work.msg.h"
+#include "atoll/replication/v1/replica.msg.h"
+#include "atoll/replication/v1/replication.msg.h"
+#include "guest/guest.h"
+#include "io/log.h"
+#include "io/random.h"
+#include "replica/replica.h"
+#include "task/spool.h"
+#include "task/unlisted.h"
+#include "vm/vm.h"
+
+enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10, ADOPT_RETRY_S = 10 };
+
+static const atl_ns check_period = 2 * ATL_SECOND;
+
+struct replicas {
+    struct compute_agent *compute;
+    struct atl_tasks *tasks;
+    struct atl_timer *timer;
+    bool swept; /* the search for runs that were killed while the agent was down has run */
+};
+
+static Atoll__Replication__V1__ReplicaWork *wrap_spec(const Atoll__Qemu__V1__Work *work,
+                                                      struct atl_arena *arena)
+{
+    Atoll__Replication__V1__ReplicaWork *spec = pb_replication_replica_work_new(arena);
+    spec->work.data = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&work->base));
+    spec->work.len = protobuf_c_message_pack(&work->base, spec->work.data);
+    return spec;
+}
+
+static Atoll__Qemu__V1__Work *new_work(const struct replicas *replicas, struct atl_request *request,
+                                       uint32_t vmid, struct atl_arena *arena)
+{
+    return compute_vm_task_spec_new(compute_module_state(replicas->compute, &compute_vm_module), request,
+                                    vmid, arena);
+}
+
+static enum atl_code start_task(struct replicas *replicas, const char *type, const char *id,
+                                const ProtobufCMessage *spec, struct atl_error *err)
+{
+    uint8_t request_id[ATL_REQUEST_ID_SIZE];
+    char upid[ATL_UPID_MAX];
+    atl_random_bytes_or_abort(request_id, sizeof request_id);
+    const struct atl_task_start start = {
+        .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
+    return atl_task_start(replicas->tasks, &start, upid, err);
+}
+
+static void start_repair(struct replicas *replicas, const char *type, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_error error = {0};
+    const Atoll__Replication__V1__ReplicaWork *spec =
+        wrap_spec(new_work(replicas, NULL, vmid, &arena), &arena);
+    if (start_task(replicas, type, atl_arena_format(&arena, "%" PRIu32, vmid), &spec->base, &error) != ATL_OK)
+        atl_log(ATL_ERROR, "clean-up-failed", "cannot start %s for VM %" PRIu32 ": %s", type, vmid,
+                error.text);
+}
+
+/* --- runs --- */
+
+static void add_log(Atoll__Replication__V1__RunStatus *reply, const char *dir, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    size_t capacity = 0;
+    if (!atl_spool_read(dir, "log", LOG_MAX, &text) || text.length == 0)
+        return;
+    char *rest = atl_arena_strndup(arena, text.data, text.length);
+    for (char *line; (line = strsep(&rest, "\n")) != NULL && rest != NULL;)
+        pb_replication_run_status_add_log(reply, arena, &capacity, line);
+}
+
+static bool was_removal(const char *dir, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
+    if (!atl_spool_read(dir, "spec", LOG_MAX, &bytes))
+        return false;
+    const Atoll__Replication__V1__ReplicaWork *spec =
+        (const void *)atl_unpack(&atl_msg_replication_v1_ReplicaWork, bytes.data, bytes.length, arena);
+    return spec != NULL && spec->run != NULL && spec->run->remove != NULL;
+}
+
+static void reply_status(struct replicas *replicas, struct atl_request *request, const char *job)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__RunStatus reply = pb_replication_run_status();
+    struct atl_task_info info;
+    struct atl_error error = {0};
+    char dir[PATH_MAX];
+    if (!atl_task_newest(replicas->tasks, "replicate", job, &info, dir)) {
+        (void)atl_fail(&error, ATL_E_ABSENT, "job", "job '%s' has not run on this node", job);
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    reply.running = info.state != ATL_TASK_STOPPED;
+    reply.started = info.parts.start;
+    if (!reply.running && !compute_task_succeeded(&info))
+        reply.error = info.exit;
+    pb_replication_run_status_set_postponed(
+        &reply, strncmp(info.exit, COMPUTE_REPLICA_POSTPONED, strlen(COMPUTE_REPLICA_POSTPONED)) == 0);
+    pb_replication_run_status_set_removes(&reply, was_removal(dir, arena));
+    add_log(&reply, dir, arena);
+    atl_request_reply(request, &reply.base);
+}
+
+static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct replicas *replicas = user;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__Run run = *(const Atoll__Replication__V1__Run *)input;
+    Atoll__Replication__V1__ReplicaWork *spec = wrap_spec(new_work(replicas, NULL, run.vmid, arena), arena);
+    struct atl_task_info info;
+    struct atl_error error = {0};
+    char dir[PATH_MAX];
+    spec->run = &run;
+    bool is_active =
+        atl_task_newest(replicas->tasks, "replicate", run.job, &info, dir) && info.state != ATL_TASK_STOPPED;
+    if (!is_active && start_task(replicas, "replicate", run.job, &spec->base, &error) != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+    else
+        reply_status(replicas, request, run.job);
+}
+
+static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    reply_status(user, request, ((const Atoll__Replication__V1__GetRunRequest *)input)->job);
+}
+
+static void handle_recover(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct replicas *replicas = user;
+    const Atoll__Replication__V1__RecoverRequest *params = (const void *)input;
+    struct atl_arena *arena = atl_request_arena(request);
+    uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
+    Atoll__Qemu__V1__Work *work = new_work(replicas, request, vmid, arena);
+    pb_qemu_work_set_start(work, !params->has_start || params->start);
+    compute_task_reply(replicas->compute, request, "qmrecover", atl_arena_format(arena, "%" PRIu32, vmid),
+                       &wrap_spec(work, arena)->base);
+}
+
+/* --- repairs --- */
+
+/* A killed worker may have left the guest paused, or copy jobs in QEMU. Migrations capture disks too. */
+static void on_task_changed(const struct atl_task_info *info, void *user)
+{
+    struct replicas *replicas = user;
+    uint32_t vmid = (uint32_t)strtoul(info->parts.id, NULL, 10);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    bool captures =
+        strcmp(info->parts.type, "replicate") == 0 ||
+        (strcmp(info->parts.type, "qmigrate") == 0 &&
+         atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, &arena)) != NULL);
+    if (replicas->swept && captures && info->state == ATL_TASK_STOPPED &&
+        strncmp(info->exit, "interrupted", strlen("interrupted")) == 0)
+        start_repair(replicas, "replicaclean", vmid);
+}
+
+static void on_listed_task_changed(void *self, const struct atl_task_info *info)
+{
+    on_task_changed(info, self);
+}
+
+static void sweep_guest(const char *path, const struct atl_file *file, void *user)
+{
+    (void)file;
+    struct replicas *replicas = user;
+    uint32_t vmid = compute_guest_vmid_from_path(path);
+    if (compute_replica_is_capturing(replicas->compute->options.run_dir, vmid))
+        start_repair(replicas, "replicaclean", vmid);
+}
+
+/* High availability moves only the configuration. */
+static void adopt_guest(const char *path, const struct atl_file *file, void *user)
+{
+    struct replicas *replicas = user;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *id = path + strlen(ATL_REPLICA_RECORDS);
+    uint32_t vmid = (uint32_t)strtoul(id, NULL, 10);
+    struct atl_task_info info;
+    char dir[PATH_MAX];
+    if (compute_guest_file(replicas->compute, &compute_vm_kind, vmid) == NULL)
+        return;
+    const Atoll__Replication__V1__Record *record = atl_replica_read(file->bytes, file->size, &arena);
+    if (record == NULL || strcmp(record->owner, replicas->compute->options.node) == 0)
+        return;
+    if (!atl_task_newest(replicas->tasks, "replicaadopt", id, &info, dir) ||
+        (info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) > ADOPT_RETRY_S))
+        start_repair(replicas, "replicaadopt", vmid);
+}
+
+static void on_timer(void *user)
+{
+    struct replicas *replicas = user;
+    const struct compute_agent *compute = replicas->compute;
+    char folder[COMPUTE_GUEST_PATH_MAX];
+    if (!atl_tree_cache_ready(compute->tree_cache))
+        return;
+    compute_guest_folder(&compute_vm_kind, compute->options.node, folder);
+    if (!replicas->swept)
+        atl_tree_cache_each(compute->tree_cache, folder, sweep_guest, replicas);
+    replicas->swept = true;
+    if (!atl_tree_cache_frozen(compute->tree_cache))
+        atl_tree_cache_each(compute->tree_cache, ATL_REPLICA_RECORDS, adopt_guest, replicas);
+}
+
+/* --- the module --- */
+
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    static const struct atl_handler runs[] = {{"Start", handle_start}, {"Get", handle_get}};
+    static const struct atl_handler recovery[] = {{"Recover", handle_recover}};
+    struct replicas *replicas = atl_new0(struct replicas);
+    const struct atl_tasks_options options = {.loop = compute->loop,
+                                              .service = "compute-agent",
+                                              .node = compute->options.node,
+                                              .run_dir = compute->options.run_dir,
+                                              .state_dir = compute->options.state_dir,
+                                              .running_max = RUNNING_MAX,
+                                              .on_change = on_task_changed,
+                                              .user = replicas};
+    ATL_FREE_AT_EXIT char *own = atl_format("%s/compute-agent", compute->options.state_dir);
+    ATL_FREE_AT_EXIT char *dir = atl_format("%s/replication", own);
+    replicas->compute = compute;
+    (void)mkdir(own, 0700); /* it normally exists */
+    struct atl_error error = {0};
+    (void)err;
+    *ret_self = replicas;
+    if (atl_tasks_open_unlisted(&options, dir, &replicas->tasks, &error) != ATL_OK) {
+        /* The agent must start on a full disk too. */
+        atl_log(ATL_ERROR, "task-failed", "replication is unavailable: %s", error.text);
+        return ATL_OK;
+    }
+    replicas->timer = atl_loop_timer(compute->loop, check_period, check_period, on_timer, replicas);
+    atl_bus_serve(compute->bus, &atl_svc_replication_v1_ReplicaRuns, runs, ATL_COUNT(runs), replicas);
+    atl_bus_serve(compute->bus, &atl_svc_replication_v1_Recovery, recovery, ATL_COUNT(recovery), replicas);
+    return ATL_OK;
+}
+
+static void module_close(void *self)
+{
+    struct replicas *replicas = self;
+    atl_timer_free(replicas->timer);
+    atl_tasks_close(&replicas->tasks);
+    free(replicas);
+}
+
+static const struct atl_task_type tasks[] = {{"replicate", compute_replica_task_run},
+                                             {"replicaclean", compute_replica_task_clean},
+                                             {"replicaadopt", compute_replica_task_adopt},
+                                             {"qmrecover", compute_replica_task_recover}};
+
+const struct compute_module compute_replica_module = {.name = "replica",
+                                                      .open = module_open,
+                                                      .close = module_close,
+                                                      .tasks = tasks,
+                                                      .task_count = ATL_COUNT(tasks),
+                                                      .task_changed = on_listed_task_changed};

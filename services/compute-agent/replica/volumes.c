@@ -1,0 +1,185 @@
+/* Replication: the calls to the storage-agents of both nodes. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "replica/replica.h"
+
+enum { WAIT_MS = 500, SECTOR = 512 };
+
+/* Errors of another node name it. */
+static enum atl_code call_storage(struct compute_vm_task *worker, struct atl_task_call call,
+                                  struct atl_arena *arena, const void *ret_output, struct atl_error *err)
+{
+    struct atl_error error = {0};
+    if (call.node != NULL && strcmp(call.node, worker->spec->node) == 0)
+        call.node = NULL;
+    enum atl_code code = atl_task_call_at(worker->task, &call, arena,
+                                          (const ProtobufCMessage **)(uintptr_t)ret_output, &error);
+    if (code != ATL_OK && call.node != NULL)
+        return atl_fail(err, code, NULL, "node '%s': %s", call.node, error.text);
+    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", error.text);
+}
+
+/* Only a job that lacks something gives ATL_E_ABSENT, not one that a restarted agent has forgotten. */
+static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *node, char *job,
+                                  struct atl_error *err)
+{
+    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_ImportWait, .input = &request.base, .node = node};
+    request.job = job;
+    pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
+    for (;;) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        const Atoll__Storage__V1__ImportWaitReply *reply = NULL;
+        enum atl_code code = call_storage(worker, call, &arena, &reply, err);
+        if (code != ATL_OK)
+            return code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code;
+        if (strcmp(reply->state, "done") == 0)
+            return ATL_OK;
+        if (strcmp(reply->state, "failed") == 0)
+            return atl_fail(err, reply->absent ? ATL_E_ABSENT : ATL_E_IO, NULL, "%s",
+                            reply->error != NULL ? reply->error : "the copy failed");
+    }
+}
+
+static void cancel_job(struct compute_vm_task *worker, const char *node, char *job)
+{
+    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    const ProtobufCMessage *reply = NULL;
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_ImportCancel,
+                                       .input = &request.base,
+                                       .node = node,
+                                       .to_the_end = true};
+    request.job = job;
+    (void)call_storage(worker, call, &worker->arena, &reply, NULL); /* an abandoned job expires */
+}
+
+enum atl_code compute_replica_settle(struct compute_vm_task *worker,
+                                     const Atoll__Replication__V1__ReplicaDisk *disk,
+                                     const struct compute_replica_settling *how, struct atl_error *err)
+{
+    Atoll__Storage__V1__ReplicaRequest request = pb_storage_replica_request();
+    const Atoll__Storage__V1__VolumeJob *reply = NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_SettleReplica, .input = &request.base, .node = how->node};
+    request.volid = disk->volid;
+    request.generation = disk->generation;
+    request.since = disk->since;
+    request.bitmap = how->bitmap;
+    pb_storage_replica_request_copy_role(&request, &worker->arena, how->role);
+    enum atl_code code = call_storage(worker, call, &worker->arena, &reply, err);
+    return code == ATL_OK ? wait_for_job(worker, how->node, reply->job, err) : code;
+}
+
+enum atl_code compute_replica_drop(struct compute_vm_task *worker, const char *node,
+                                   const Atoll__Replication__V1__Replica *kept, struct atl_error *err)
+{
+    Atoll__Storage__V1__DropReplicasRequest request = pb_storage_drop_replicas_request();
+    const ProtobufCMessage *reply = NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_DropReplicas, .input = &request.base, .node = node};
+    request.vmid = worker->spec->vmid;
+    for (size_t i = 0; kept != NULL && i < kept->n_disk; i++)
+        pb_storage_drop_replicas_request_add_keep(&request, &worker->arena, NULL, kept->disk[i]->volid);
+    return call_storage(worker, call, &worker->arena, &reply, err);
+}
+
+enum atl_code compute_replica_ping(struct compute_vm_task *worker, const char *node, struct atl_error *err)
+{
+    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    const ProtobufCMessage *reply = NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_ListOfGuest, .input = &request.base, .node = node};
+    request.vmid = worker->spec->vmid;
+    return call_storage(worker, call, &worker->arena, &reply, err);
+}
+
+void compute_replica_unstage(struct compute_vm_task *worker, char *volid)
+{
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    const ProtobufCMessage *reply = NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_UnstageReplica, .input = &request.base, .to_the_end = true};
+    request.volid = volid;
+    (void)call_storage(worker, call, &worker->arena, &reply, NULL); /* the next run replaces the image */
+}
+
+static Atoll__Storage__V1__ReplicaRequest *describe_data(struct compute_replica_sync *sync,
+                                                         const struct compute_replica_disk *disk)
+{
+    Atoll__Storage__V1__ReplicaRequest *request = pb_storage_replica_request_new(&sync->worker->arena);
+    request->volid = disk->volid;
+    request->generation = sync->generation;
+    request->since = disk->method == COMPUTE_REPLICA_DIFFERENCE ? disk->known->generation : NULL;
+    pb_storage_replica_request_set_replace(request, disk->known != NULL);
+    return request;
+}
+
+enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct compute_replica_disk *disk,
+                                    struct atl_error *err)
+{
+    Atoll__Storage__V1__ReplicaRequest *request = describe_data(sync, disk);
+    const Atoll__Storage__V1__StagedReplica *reply = NULL;
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_StageReplica,
+                                       .input = &request->base};
+    pb_storage_replica_request_set_needed_bytes(request, request->since != NULL ? disk->dirty_bytes
+                                                                                : disk->used_bytes);
+    enum atl_code code = call_storage(sync->worker, call, &sync->worker->arena, &reply, err);
+    if (code == ATL_OK)
+        disk->image = reply->image;
+    return code;
+}
+
+static enum atl_code start_receiving(struct compute_replica_sync *sync,
+                                     const struct compute_replica_disk *disk, uint64_t bytes,
+                                     const Atoll__Storage__V1__ReceiveReply **ret_reply,
+                                     struct atl_error *err)
+{
+    struct compute_vm_task *worker = sync->worker;
+    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = sync->target};
+    request.storage = atl_arena_strndup(&worker->arena, disk->volid, strcspn(disk->volid, ":"));
+    request.vmid = worker->spec->vmid;
+    request.size_bytes = (disk->size_bytes + SECTOR - 1) / SECTOR * SECTOR; /* TPM state has any size */
+    request.replica = describe_data(sync, disk);
+    pb_storage_receive_request_set_purpose(&request, "images");
+    pb_storage_receive_request_set_format(&request, disk->format);
+    /* Only a whole qcow2 image becomes the replica without a copy. */
+    bool is_renamed = request.replica->since == NULL && strcmp(disk->format, "qcow2") == 0;
+    pb_storage_receive_request_set_used_bytes(&request, is_renamed ? bytes : 2 * bytes);
+    return call_storage(worker, call, &worker->arena, ret_reply, err);
+}
+
+enum atl_code compute_replica_send(struct compute_replica_sync *sync, const struct compute_replica_disk *disk,
+                                   struct atl_error *err)
+{
+    struct compute_vm_task *worker = sync->worker;
+    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
+    const Atoll__Storage__V1__SendReply *sender = NULL;
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Send, .input = &request.base};
+    struct stat image;
+    uint64_t bytes = disk->image != NULL && stat(disk->image, &image) == 0 ? (uint64_t)image.st_size : 0;
+    enum atl_code code = start_receiving(sync, disk, bytes, &receiver, err);
+    if (code != ATL_OK)
+        return code;
+    request.volid = disk->volid;
+    request.offer = receiver->offer;
+    request.replica = describe_data(sync, disk);
+    pb_storage_send_request_set_bwlimit_kib_s(&request, sync->limit_kib_s);
+    code = call_storage(worker, call, &worker->arena, &sender, err);
+    if (code == ATL_OK)
+        code = wait_for_job(worker, NULL, sender->job, err);
+    if (code != ATL_OK) {
+        if (sender != NULL)
+            cancel_job(worker, NULL, sender->job);
+        cancel_job(worker, sync->target, receiver->job);
+        return code;
+    }
+    sync->sent_bytes += bytes;
+    atl_task_log(worker->task, "%s: sent %.1f MiB", disk->name, (double)bytes / 1048576.0);
+    return ATL_OK;
+}

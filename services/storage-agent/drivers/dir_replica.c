@@ -1,0 +1,374 @@
+/*
+ * The dir driver: replication. Data travels as a qcow2 image that holds the whole disk or its changed blocks.
+ * These files lie next to the volume FILE:
+ *
+ *   FILE@replica.out         on the source: the staged data
+ *   FILE@replica.GENERATION  on the target: received data that waits
+ *   FILE@replica.at          marks FILE as a replica, and holds its generation
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "drivers/dir.h"
+#include "drivers/replica.h"
+#include "run.h"
+
+#define INFIX       "@replica."
+#define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"
+
+enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20 };
+
+struct side_name {
+    char text[STORAGE_FILE_MAX + 32];
+};
+
+static struct side_name side_name(const struct storage_volume *volume, const char *suffix)
+{
+    struct side_name name;
+    (void)snprintf(name.text, sizeof name.text, "%s" INFIX "%.16s", volume->file, suffix);
+    return name;
+}
+
+static bool file_exists(int folder, const char *name)
+{
+    struct stat status;
+    return fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static int open_file(int folder, const char *name, int flags)
+{
+    return openat(folder, name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
+}
+
+static enum atl_code remove_file(int folder, const char *name, struct atl_error *err)
+{
+    return unlinkat(folder, name, 0) == 0 || errno == ENOENT ? ATL_OK : dir_fail(err, "cannot remove", name);
+}
+
+static enum atl_code sync_folder(int folder, const struct storage_volume *volume, struct atl_error *err)
+{
+    return fsync(folder) < 0 ? dir_fail(err, "cannot write the folder of", volume->name) : ATL_OK;
+}
+
+/* Opens the guest's folder. Its lock orders the calls of a former and a new owner of the guest. */
+static enum atl_code lock_folder(const struct storage_definition *storage,
+                                 const struct storage_volume *volume, bool create, int *ret_fd,
+                                 struct atl_error *err)
+{
+    enum atl_code code = dir_open_parent(storage, volume, create, ret_fd, err);
+    while (code == ATL_OK && flock(*ret_fd, LOCK_EX) < 0)
+        if (errno != EINTR)
+            code = dir_fail(err, "cannot lock the folder of", volume->name);
+    return code;
+}
+
+/* --- source --- */
+
+static enum atl_code dir_unstage(const struct storage_replica *replica, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = dir_open_parent(replica->storage, replica->volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    const struct side_name name = side_name(replica->volume, "out");
+    return remove_file(folder, name.text, err);
+}
+
+static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t needed_bytes,
+                               struct atl_arena *arena, char **ret_image, struct atl_error *err)
+{
+    const struct side_name name = side_name(replica->volume, "out");
+    struct storage_info info = {0};
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = storage_driver_dir.inspect(replica->storage, replica->volume, &info, err);
+    if (code == ATL_OK)
+        code = dir_unstage(replica, err);
+    if (code == ATL_OK)
+        code = dir_check_space(replica->storage, needed_bytes + SPARE_BYTES, err);
+    if (code == ATL_OK)
+        code = dir_open_parent(replica->storage, replica->volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int fd = open_file(folder, name.text, O_RDWR | O_CREAT | O_EXCL);
+    if (fd < 0)
+        return dir_fail(err, "cannot create", name.text);
+    const char *size = atl_arena_format(arena, "%" PRIu64, info.size_bytes);
+    const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", "/proc/self/fd/3", size, NULL};
+    code = storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err);
+    if (code == ATL_OK)
+        *ret_image = atl_arena_format(arena, "%s" INFIX "out",
+                                      storage_volume_path(replica->storage, replica->volume, arena));
+    return code;
+}
+
+static enum atl_code dir_open_staged(const struct storage_replica *replica, int *ret_fd,
+                                     enum storage_format *ret_format, struct atl_error *err)
+{
+    const struct side_name name = side_name(replica->volume, "out");
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = dir_open_parent(replica->storage, replica->volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    int fd = open_file(folder, name.text, O_RDONLY);
+    if (fd < 0)
+        return dir_fail(err, "cannot open", name.text);
+    *ret_fd = fd;
+    *ret_format = STORAGE_QCOW2;
+    return ATL_OK;
+}
+
+/* --- target --- */
+
+static bool is_at(int folder, const struct storage_volume *volume, const char *generation)
+{
+    const struct side_name name = side_name(volume, "at");
+    const struct atl_fs_read_options options = {.folder_fd = &folder, .open_flags = O_NOFOLLOW | O_NONBLOCK};
+    char text[GENERATION_SIZE];
+    return atl_fs_read_text(name.text, text, sizeof text, &options, NULL) == ATL_OK &&
+           strcmp(text, generation) == 0 && file_exists(folder, volume->file);
+}
+
+static enum atl_code write_mark(int folder, const struct storage_replica *replica, struct atl_error *err)
+{
+    const struct side_name name = side_name(replica->volume, "at");
+    const struct atl_fs_replace_options options = {.folder_fd = &folder, .mode = 0640, .sync = true};
+    if (atl_fs_replace(name.text, replica->generation, strlen(replica->generation), &options, NULL) != ATL_OK)
+        return dir_fail(err, "cannot write", name.text);
+    return sync_folder(folder, replica->volume, err);
+}
+
+/* Removes the files next to the volume, except its mark. */
+static enum atl_code remove_waiting(int folder, const struct storage_volume *volume, struct atl_error *err)
+{
+    const struct side_name prefix = side_name(volume, "");
+    size_t length = strlen(prefix.text);
+    DIR *stream = dir_stream(folder);
+    enum atl_code code = ATL_OK;
+    if (stream == NULL)
+        return dir_fail(err, "cannot read the folder of", volume->name);
+    for (const struct dirent *entry; code == ATL_OK && (entry = readdir(stream)) != NULL;)
+        if (strncmp(entry->d_name, prefix.text, length) == 0 && strcmp(entry->d_name + length, "at") != 0)
+            code = remove_file(folder, entry->d_name, err);
+    (void)closedir(stream);
+    return code;
+}
+
+static enum atl_code dir_receive_replica(const struct storage_replica *replica, bool replace,
+                                         struct storage_slot *ret_slot, struct atl_error *err)
+{
+    const struct storage_volume *volume = replica->volume;
+    const struct side_name name = side_name(volume, replica->generation);
+    const struct side_name mark = side_name(volume, "at");
+    struct storage_volume waiting = *volume;
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    waiting.format = STORAGE_QCOW2;
+    if (!atl_copy(waiting.file, sizeof waiting.file, name.text))
+        return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", volume->name);
+    enum atl_code code = lock_folder(replica->storage, volume, true, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    if (!replace && file_exists(folder, volume->file) && !file_exists(folder, mark.text))
+        return atl_fail(err, ATL_E_EXISTS, NULL,
+                        "volume '%s:%s' exists and is not a replica; delete it there", volume->storage,
+                        volume->name);
+    code = remove_waiting(folder, volume, err);
+    if (code == ATL_OK)
+        code = dir_receive(replica->storage, ret_slot, err);
+    if (code == ATL_OK)
+        ret_slot->volume = waiting;
+    return code;
+}
+
+/* Writes the image into the file `name`. A difference keeps the other blocks; a whole disk starts afresh. */
+static enum atl_code write_blocks(const struct storage_replica *replica, int folder, const char *name,
+                                  const atomic_bool *cancel, struct atl_error *err)
+{
+    static const char whole[] = "json:{\"driver\":\"qcow2\",\"backing\":null," IMAGE_AT(3) "}";
+    static const char onto_raw[] =
+        "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":\"raw\"," IMAGE_AT(4) "}}";
+    static const char onto_qcow2[] =
+        "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":"
+                                                  "\"qcow2\",\"backing\":null," IMAGE_AT(4) "}}";
+    const struct side_name data = side_name(replica->volume, replica->generation);
+    const char *chain = replica->volume->format == STORAGE_RAW ? onto_raw : onto_qcow2;
+    const char *const commit[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
+    const char *const convert[] = {"qemu-img", "convert", "-O", "raw", whole, "/proc/self/fd/4", NULL};
+    ATL_CLOSE_AT_EXIT int from = open_file(folder, data.text, O_RDWR);
+    ATL_CLOSE_AT_EXIT int to = open_file(folder, name, replica->base != NULL ? O_RDWR : O_RDWR | O_CREAT);
+    if (from < 0 || to < 0)
+        return dir_fail(err, "cannot open", name);
+    const int fds[] = {from, to};
+    const struct storage_run run = {
+        .argv = replica->base != NULL ? commit : convert, .fds = fds, .fd_count = 2, .cancel = cancel};
+    enum atl_code code = storage_run(&run, err);
+    return code == ATL_OK && fsync(to) < 0 ? dir_fail(err, "cannot write", name) : code;
+}
+
+/* The waiting data goes last, so each earlier step can be repeated. */
+static enum atl_code apply_data(const struct storage_replica *replica, int folder, const atomic_bool *cancel,
+                                struct atl_error *err)
+{
+    const struct storage_volume *volume = replica->volume;
+    const struct side_name data = side_name(volume, replica->generation);
+    const struct side_name converted = side_name(volume, "raw");
+    const char *whole = volume->format == STORAGE_RAW ? converted.text : data.text;
+    enum atl_code code = ATL_OK;
+    if (replica->base != NULL)
+        code = write_blocks(replica, folder, volume->file, cancel, err);
+    else if (volume->format == STORAGE_RAW)
+        code = write_blocks(replica, folder, converted.text, cancel, err);
+    if (code == ATL_OK)
+        code = write_mark(folder, replica, err);
+    if (code == ATL_OK && replica->base == NULL && renameat(folder, whole, folder, volume->file) < 0)
+        code = dir_fail(err, "cannot replace", volume->name);
+    if (code == ATL_OK)
+        code = remove_file(folder, data.text, err);
+    return code == ATL_OK ? sync_folder(folder, volume, err) : code;
+}
+
+static enum atl_code settle_locked(const struct storage_replica *replica, int folder,
+                                   const atomic_bool *cancel, struct atl_error *err)
+{
+    const struct storage_volume *volume = replica->volume;
+    const struct side_name data = side_name(volume, replica->generation);
+    bool is_current = is_at(folder, volume, replica->generation);
+    if (file_exists(folder, data.text) &&
+        (replica->base == NULL || is_current || is_at(folder, volume, replica->base)))
+        return apply_data(replica, folder, cancel, err);
+    if (is_current)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_ABSENT, NULL, "the replica of '%s:%s' is missing or outdated", volume->storage,
+                    volume->name);
+}
+
+static enum atl_code dir_settle(const struct storage_replica *replica, const atomic_bool *cancel,
+                                struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = lock_folder(replica->storage, replica->volume, false, &folder, err);
+    return code == ATL_OK ? settle_locked(replica, folder, cancel, err) : code;
+}
+
+static void add_bitmap(int folder, const struct storage_volume *volume, const char *bitmap)
+{
+    const char *const argv[] = {"qemu-img", "bitmap",          "--add", "-f",
+                                "qcow2",    "/proc/self/fd/3", bitmap,  NULL};
+    ATL_CLOSE_AT_EXIT int fd = open_file(folder, volume->file, O_RDWR);
+    if (fd >= 0) /* without the bitmap, the next run sends the whole disk */
+        (void)!storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, NULL);
+}
+
+static enum atl_code dir_promote(const struct storage_replica *replica, const char *bitmap,
+                                 struct atl_error *err)
+{
+    const struct storage_volume *volume = replica->volume;
+    const struct side_name mark = side_name(volume, "at");
+    const struct side_name data = side_name(volume, replica->generation);
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = lock_folder(replica->storage, volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    if (file_exists(folder, volume->file) && !file_exists(folder, mark.text) &&
+        !file_exists(folder, data.text))
+        return ATL_OK; /* an earlier call has promoted it */
+    code = settle_locked(replica, folder, NULL, err);
+    if (code == ATL_OK && bitmap != NULL && volume->format == STORAGE_QCOW2)
+        add_bitmap(folder, volume, bitmap);
+    if (code == ATL_OK)
+        code = remove_waiting(folder, volume, err);
+    if (code == ATL_OK)
+        code = remove_file(folder, mark.text, err);
+    return code == ATL_OK ? sync_folder(folder, volume, err) : code;
+}
+
+static enum atl_code dir_demote(const struct storage_replica *replica, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = lock_folder(replica->storage, replica->volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    const struct side_name mark = side_name(replica->volume, "at");
+    if (file_exists(folder, mark.text))
+        return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
+    ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDONLY);
+    if (fd < 0 || fsync(fd) < 0)
+        return dir_fail(err, "cannot write", replica->volume->name);
+    return write_mark(folder, replica, err);
+}
+
+/* --- removal --- */
+
+/* Finds the volume that a file belongs to. Returns false for other files, and for volumes that stay. */
+static bool find_dropped(const char *name, const struct storage_volume *any, char *const *keep,
+                         size_t keep_count, struct storage_volume *ret_volume)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *infix = strstr(name, INFIX);
+    if (infix == NULL ||
+        !storage_volume_of_file(STORAGE_IMAGES, any->vmid,
+                                atl_arena_strndup(&arena, name, (size_t)(infix - name)), ret_volume))
+        return false;
+    (void)atl_copy(ret_volume->storage, sizeof ret_volume->storage, any->storage);
+    for (size_t i = 0; i < keep_count; i++)
+        if (strcmp(keep[i], storage_volume_to_text(ret_volume, &arena)) == 0)
+            return false;
+    return true;
+}
+
+static enum atl_code drop_volume(int folder, const struct storage_volume *volume, struct atl_error *err)
+{
+    const struct side_name mark = side_name(volume, "at");
+    enum atl_code code = remove_waiting(folder, volume, err);
+    if (code == ATL_OK && file_exists(folder, mark.text))
+        code = remove_file(folder, volume->file, err);
+    return code == ATL_OK ? remove_file(folder, mark.text, err) : code;
+}
+
+static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
+                              size_t keep_count, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_volume any = {.content = STORAGE_IMAGES, .vmid = vmid};
+    ATL_CLOSE_AT_EXIT int root = -1;
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    (void)atl_copy(any.storage, sizeof any.storage, storage->id);
+    enum atl_code code = lock_folder(storage, &any, false, &folder, err);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    DIR *stream = dir_stream(folder);
+    if (stream == NULL)
+        return dir_fail(err, "cannot read a folder of storage", storage->id);
+    const char **names = NULL; /* drop_volume() reads the folder too, so list it first */
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const struct dirent *entry; (entry = readdir(stream)) != NULL;) {
+        names = atl_arena_grow(&arena, names, count, &capacity, sizeof *names);
+        names[count++] = atl_arena_strdup(&arena, entry->d_name);
+    }
+    (void)closedir(stream);
+    for (size_t i = 0; code == ATL_OK && i < count; i++) {
+        struct storage_volume volume;
+        if (find_dropped(names[i], &any, keep, keep_count, &volume))
+            code = drop_volume(folder, &volume, err);
+    }
+    if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
+        (void)unlinkat(root, storage_volume_folder(storage, &any, &arena), AT_REMOVEDIR); /* if it is empty */
+    return code;
+}
+
+const struct storage_replica_driver storage_replica_driver_dir = {
+    .stage = dir_stage,
+    .open_staged = dir_open_staged,
+    .unstage = dir_unstage,
+    .receive = dir_receive_replica,
+    .settle = dir_settle,
+    .promote = dir_promote,
+    .demote = dir_demote,
+    .drop = dir_drop,
+};

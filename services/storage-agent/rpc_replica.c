@@ -1,0 +1,208 @@
+/* The methods of Volumes that replicate; see volume.proto. */
+#include "rpc_replica.h"
+
+#include <string.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "copy_job.h"
+#include "drivers/replica.h"
+
+static struct storage_replica replica_of(const struct storage_job *job,
+                                         const Atoll__Storage__V1__ReplicaRequest *params)
+{
+    return (struct storage_replica){job->storage, &job->volume, params->generation, params->since};
+}
+
+static enum atl_code check_volume(struct storage_job *job)
+{
+    const struct storage_volume *volume = &job->volume;
+    const char *reason = NULL;
+    if (job->driver->replicas == NULL || job->storage->shared)
+        reason = "its storage is shared or does not support replication";
+    else if (volume->content != STORAGE_IMAGES ||
+             (volume->format != STORAGE_RAW && volume->format != STORAGE_QCOW2))
+        reason = "it is neither a qcow2 nor a raw image";
+    else if (volume->base || volume->parent[0] != '\0')
+        reason = "it is a base volume or a linked clone";
+    if (reason != NULL)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "volid", "cannot replicate '%s:%s': %s",
+                             volume->storage, volume->name, reason);
+    return job->code;
+}
+
+/* A node that has lost a guest may not know it yet. It must not touch the volumes of the new owner. */
+static enum atl_code check_guest_elsewhere(struct storage_job *job, uint32_t vmid)
+{
+    const char *path =
+        atl_arena_format(&job->arena, "nodes/%s/qemu-server/%" PRIu32 ".conf", job->agent->node, vmid);
+    if (atl_tree_cache_get(job->agent->tree_cache, path) != NULL)
+        job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "VM %" PRIu32 " belongs to node '%s'", vmid,
+                             job->agent->node);
+    return job->code;
+}
+
+/* Fails the request and returns NULL if the volume cannot be replicated. */
+static struct storage_job *new_job(struct storage_agent *agent, struct atl_request *request,
+                                   const ProtobufCMessage *input, const char *volid)
+{
+    struct storage_job *job = storage_job_of_disk(agent, request, input, volid);
+    if (job == NULL || check_volume(job) == ATL_OK)
+        return job;
+    storage_job_fail(job);
+    return NULL;
+}
+
+/* --- transfer --- */
+
+enum atl_code storage_replica_check_target(struct storage_job *job,
+                                           const Atoll__Storage__V1__ReplicaRequest *params)
+{
+    const struct storage_definition *storage = job->storage;
+    job->code = storage_job_volume(job, NULL, params->volid, "volid");
+    if (job->code == ATL_OK && job->storage != storage)
+        job->code =
+            atl_fail(&job->err, ATL_E_INVALID, "storage", "a replica keeps the storage of its volume");
+    if (job->code != ATL_OK || check_volume(job) != ATL_OK)
+        return job->code;
+    return check_guest_elsewhere(job, job->volume.vmid);
+}
+
+enum atl_code storage_replica_receive(struct storage_job *job,
+                                      const Atoll__Storage__V1__ReplicaRequest *params,
+                                      struct storage_slot *ret_slot)
+{
+    const struct storage_replica replica = replica_of(job, params);
+    return job->driver->replicas->receive(&replica, params->replace, ret_slot, &job->err);
+}
+
+enum atl_code storage_replica_open(struct storage_job *job, const Atoll__Storage__V1__ReplicaRequest *params,
+                                   int *ret_fd, enum storage_format *ret_format)
+{
+    const struct storage_replica replica = replica_of(job, params);
+    if (check_volume(job) != ATL_OK)
+        return job->code;
+    return job->driver->replicas->open_staged(&replica, ret_fd, ret_format, &job->err);
+}
+
+/* --- staging --- */
+
+static void stage_replica(struct storage_job *job)
+{
+    const Atoll__Storage__V1__ReplicaRequest *params = (const void *)job->input;
+    const struct storage_replica replica = replica_of(job, params);
+    Atoll__Storage__V1__StagedReplica *reply = pb_storage_staged_replica_new(&job->arena);
+    job->code =
+        job->driver->replicas->stage(&replica, params->needed_bytes, &job->arena, &reply->image, &job->err);
+    job->output = &reply->base;
+}
+
+void storage_rpc_stage_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job =
+        new_job(user, request, input, ((const Atoll__Storage__V1__ReplicaRequest *)input)->volid);
+    if (job != NULL)
+        storage_job_submit(job, stage_replica);
+}
+
+static void unstage_replica(struct storage_job *job)
+{
+    const struct storage_replica replica = {.storage = job->storage, .volume = &job->volume};
+    job->code = job->driver->replicas->unstage(&replica, &job->err);
+    job->output = &pb_storage_release_reply_new(&job->arena)->base;
+}
+
+void storage_rpc_unstage_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job =
+        new_job(user, request, input, ((const Atoll__Storage__V1__PathRequest *)input)->volid);
+    if (job != NULL)
+        storage_job_submit(job, unstage_replica);
+}
+
+/* --- SettleReplica --- */
+
+struct settle_op { /* in the arena of the copy */
+    struct storage_replica replica;
+    const char *role;
+    const char *bitmap;
+};
+
+static void settle_replica(struct storage_copy *copy)
+{
+    const struct settle_op *op = copy->op;
+    const struct storage_replica_driver *driver = copy->driver->replicas;
+    struct atl_error error = {0};
+    enum atl_code code = copy->driver->activate(copy->storage, &error);
+    if (code == ATL_OK && op->role == NULL)
+        code = driver->settle(&op->replica, &copy->cancel, &error);
+    else if (code == ATL_OK && strcmp(op->role, "promote") == 0)
+        code = driver->promote(&op->replica, op->bitmap, &error);
+    else if (code == ATL_OK)
+        code = driver->demote(&op->replica, &error);
+    if (code != ATL_OK)
+        copy->err = error;
+}
+
+static const char *copy_text(struct storage_copy *copy, const char *text)
+{
+    return text != NULL ? atl_arena_strdup(&copy->arena, text) : NULL;
+}
+
+void storage_rpc_settle_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_agent *agent = user;
+    const Atoll__Storage__V1__ReplicaRequest *params = (const void *)input;
+    struct storage_job *job = new_job(agent, request, input, params->volid);
+    struct storage_copy *copy = NULL;
+    if (job == NULL)
+        return;
+    if (params->role != NULL || check_guest_elsewhere(job, job->volume.vmid) == ATL_OK)
+        copy = storage_copy_new(agent, job->volume.storage, &job->err);
+    if (copy == NULL) {
+        storage_job_fail(job);
+        return;
+    }
+    struct settle_op *op = atl_arena_new(&copy->arena, struct settle_op);
+    copy->slot.volume = job->volume;
+    *op = (struct settle_op){.replica = {copy->storage, &copy->slot.volume,
+                                         copy_text(copy, params->generation), copy_text(copy, params->since)},
+                             .role = copy_text(copy, params->role),
+                             .bitmap = copy_text(copy, params->bitmap)};
+    copy->op = op;
+    copy->runs_unpolled = true;
+    Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);
+    pb_storage_volume_job_copy_job(reply, &job->arena, copy->id);
+    job->output = &reply->base;
+    job->code = storage_copy_start(copy, agent->clone_pool, settle_replica, &job->err);
+    if (job->code != ATL_OK)
+        storage_copy_abandon(copy);
+    storage_job_end(job);
+}
+
+/* --- DropReplicas --- */
+
+static void drop_replicas(struct storage_job *job)
+{
+    const Atoll__Storage__V1__DropReplicasRequest *params = (const void *)job->input;
+    for (size_t i = 0; job->code == ATL_OK && i < job->config.count; i++) {
+        const struct storage_definition *storage = &job->config.storages[i];
+        const struct storage_driver *driver = storage_driver_find(storage->type_name);
+        if (driver != NULL && driver->replicas != NULL && !storage->shared && !storage->disabled &&
+            storage_supports_content(storage, STORAGE_IMAGES) &&
+            storage_is_on_node(storage, job->agent->node) && driver->activate(storage, NULL) == ATL_OK)
+            job->code =
+                driver->replicas->drop(storage, params->vmid, params->keep, params->n_keep, &job->err);
+    }
+    job->output = &pb_storage_release_reply_new(&job->arena)->base;
+}
+
+void storage_rpc_drop_replicas(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    if (check_guest_elsewhere(job, ((const Atoll__Storage__V1__DropReplicasRequest *)input)->vmid) == ATL_OK)
+        storage_job_submit(job, drop_replicas);
+    else
+        storage_job_fail(job);
+}
