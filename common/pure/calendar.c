@@ -104,13 +104,14 @@ static enum atl_code parse_list(const char *text, const struct unit *unit, uint6
 static size_t split(char *word, char separator, const char *parts[3])
 {
     size_t count = 0;
-    for (char *at = word; at != NULL; count++) {
+    parts[count++] = word;
+    for (char *at = word; *at != '\0'; at++) {
+        if (*at != separator)
+            continue;
         if (count == 3)
             return 4;
-        parts[count] = at;
-        at = strchr(at, separator);
-        if (at != NULL)
-            *at++ = '\0';
+        *at = '\0';
+        parts[count++] = at + 1;
     }
     return count;
 }

@@ -52,8 +52,11 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
         atl_request_warn(request, "job '%s' cannot run: %s", job->id, error.text);
     pb_backup_job_timing_set_enabled(job->timing, backup_job_is_enabled(job));
     if (strcmp(job->type, BACKUP_JOB_TEST) == 0) {
-        Atoll__Backup__V1__RestoreTest *test =
-            backup_message_convert(&atl_msg_backup_v1_JobEntry, job, &atl_msg_backup_v1_RestoreTest, arena);
+        Atoll__Backup__V1__RestoreTest *test = pb_backup_restore_test_new(arena);
+        test->id = job->id;
+        test->timing = job->timing;
+        test->options = backup_message_convert(&atl_msg_backup_v1_JobEntry, job,
+                                               &atl_msg_backup_v1_RestoreTestOptions, arena);
         test->has_next_run = next != 0;
         test->next_run = next;
         return test;

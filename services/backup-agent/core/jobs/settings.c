@@ -17,16 +17,15 @@ void *backup_message_convert(const struct atl_message *from, const void *message
                              const struct atl_message *to, struct atl_arena *arena)
 {
     struct atl_param *params = NULL;
-    struct atl_errors errors = {0};
     ProtobufCMessage *result = NULL;
     size_t count = 0;
     size_t kept = 0;
     if (message != NULL)
         atl_params_encode(from, message, arena, &params, &count);
     for (size_t i = 0; i < count; i++)
-        if (atl_message_field(to, params[i].name) != NULL)
+        if (atl_params_decode(to, &params[i], 1, arena, &result, NULL) == ATL_OK)
             params[kept++] = params[i];
-    enum atl_code code = atl_params_decode(to, params, kept, arena, &result, &errors);
+    enum atl_code code = atl_params_decode(to, params, kept, arena, &result, NULL);
     atl_assert(code == ATL_OK);
     return result;
 }

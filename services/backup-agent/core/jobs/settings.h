@@ -7,7 +7,7 @@
 #include "pure/codec.h"
 #include "pure/warnings.h"
 
-/* Returns a message of the table `to` with the parameters of `message` that this table has too. */
+/* Returns a message of the table `to`, which has no required field, with the parameters that it accepts. */
 void *backup_message_convert(const struct atl_message *from, const void *message,
                              const struct atl_message *to, struct atl_arena *arena);
 

@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const Atoll__Backup__V1__JobEntry *job = (const void *)file.sections[i].message;
         if (backup_job_check(&file.sections[i], NULL) == ATL_OK)
             use_settings(job->settings, &arena);
-        (void)backup_message_convert(&atl_msg_backup_v1_JobEntry, job, &atl_msg_backup_v1_RestoreTest,
+        (void)backup_message_convert(&atl_msg_backup_v1_JobEntry, job, &atl_msg_backup_v1_RestoreTestOptions,
                                      &arena);
     }
     backup_jobs_write(&file, &out);
