@@ -119,9 +119,12 @@ class BackupJobs(unittest.TestCase):
         self.assertIn("mon,sun 3:15", self.env.atoll("backup", "jobs", "--output", "table").stdout)
 
     def test_bad_input_is_refused_by_name(self) -> None:
+        folder = Path(self.env.node.state_dir, "isos")
+        folder.mkdir()
+        self.rest.post("/storage", storage="isos", type="dir", path=str(folder), content="iso")
         good = {"schedule": NEVER, "storage": "backups", "vmid": "100"}
         for text, params in (("invalid hour '25'", {"schedule": "25:00"}), ("cannot be combined", {"all": 1}),
-                             ("does not exist", {"storage": "absent"}), ("does not accept", {"storage": "local"}),
+                             ("does not exist", {"storage": "absent"}), ("does not accept", {"storage": "isos"}),
                              ("unknown variable", {"notes-template": "{{host}}"}), ("either", {"dumpdir": "/srv"}),
                              ("line break", {"comment": "a\n\tscript /bin/sh"}), ("fleecing", {"fleecing": "1"}),
                              ("absolute path", {"script": "hook"})):
