@@ -4,9 +4,11 @@ import contextlib
 import hashlib
 import io
 import os
+import shutil
 import signal
 import socket
 import ssl
+import subprocess
 import unittest
 from pathlib import Path
 from typing import Any
@@ -14,7 +16,7 @@ from typing import Any
 import support_path  # noqa: F401
 from support.backup_store import DISK, StoreClient, pbsblob, pbswire
 from support.node import NodeEnv
-from support.rest import ADMIN, ApiError, TaskError
+from support.rest import ADMIN, ApiError, Rest, TaskError
 from support.wait import wait_for
 
 PORT = 8007
@@ -81,6 +83,89 @@ class BackupStore(unittest.TestCase):
             failed = pbswire.check(self.env.node.address, PORT, "checked", ADMIN, self.env.password)
         self.assertFalse(failed, output.getvalue())
         self.assertRaises(pbswire.Refused, StoreClient, self.env.node.address, PORT, "checked", ADMIN, "wrong password")
+
+    def test_one_step_gives_a_usable_storage_and_a_restart_changes_nothing(self) -> None:
+        rest, server = self.env.rest, self.env.path("backup-server")
+        self.assertIsNone(self.fingerprint())
+        shown = self.env.atoll("datastore", "create", "main", str(self.folder("main")), "--storage", "vault")
+        fingerprint = self.fingerprint()
+        self.assertIn(f"fingerprint: {fingerprint}", shown.stdout + shown.stderr)
+        self.assertEqual(rest.get("/storage/vault")["fingerprint"], fingerprint)
+        self.assertEqual(rest.get(self.env.path("storage", "vault", "content")), [])
+        self.refused(500, "already exists", rest.post, self.path(), store="main", path="/srv/other")
+        self.refused(500, "overlaps", rest.post, self.path(), store="inner", path=self.folder("main") / "vm")
+        self.refused(400, "gc-schedule", rest.put, self.path("main"), **{"gc-schedule": "25:61"})
+        self.refused(400, "no setting", rest.put, self.path("main"), delete="path")
+        self.assertRaisesRegex(TaskError, "already exists", self.task, "main", "connect", storage="vault")
+        self.assertRaisesRegex(TaskError, "cannot lie in", self.task, store="system", path="/etc/backups")
+        rest.put(self.path("main"), comment='a "comment"', **{"verify-new": 1})
+
+        client, disk = self.client("main"), os.urandom(1000)
+        session = client.begin("100", NOON)
+        entry, _ = pbswire.backup_disk(session, DISK, disk)
+        self.env.wait_restarted(self.env.kill("backup-agent"), 60)
+        self.assertEqual(pbswire.finish(session, "100", NOON, [entry]), 200)
+        session.close()
+        self.assertEqual((self.fingerprint(), client.restore("100", NOON)), (fingerprint, disk))
+        store = rest.get(self.path())[0]
+        self.assertEqual((store["comment"], store["fingerprint"], store["total"] > 0), ('a "comment"', fingerprint, True))
+        wait_for("the verification of the new snapshot", 60,
+                 lambda: rest.get(self.path("main", "snapshots"))[0].get("verification") == "ok", 0.2)
+
+        rest.put(server, port=18007, address=self.env.node.address)
+        self.assertEqual((self.fingerprint(), self.fingerprint(18007)), (None, fingerprint))
+        self.refused(500, "cannot listen", rest.put, server, port=self.env.node.port)
+        self.assertEqual(self.fingerprint(18007), fingerprint)
+        rest.put(server, delete="port,address")
+        rest.delete("/storage/vault")
+        rest.delete(self.path("main"))
+        self.assertIsNone(self.fingerprint())
+
+        # A folder of another server: it has no files of ours, and another owner.
+        shutil.rmtree(self.folder("main") / ".atoll")
+        subprocess.run(["chown", "-R", "34:34", self.folder("main")], check=True)
+        self.assertEqual(self.create("main").restore("100", NOON), disk)
+
+    def test_rights_and_owners(self) -> None:
+        admin = self.create("shared")
+        ann = self.client("shared", self.make_token("ann@pve", "/datastore/shared/team", "PVEDatastoreUser"))
+        self.env.rest.post("/access/roles", roleid="OnlyBackup", privs="Datastore.AllocateSpace")
+        token = self.make_token("bob@pve", "/datastore/shared/team", "OnlyBackup")
+        bob = self.client("shared", token)
+        snapshot = {"ns": "team", "backup_type": "vm", "backup_id": "100", "backup_time": NOON}
+        self.assertEqual(ann.ask("POST", "namespace", name="other")[0], 403)
+        admin.must("POST", "namespace", name="secret")
+        ann.must("POST", "namespace", name="team")
+        self.assertEqual([row["ns"] for row in ann.must("GET", "namespace")], ["", "team"])
+        ann.back_up("100", NOON, b"of ann", ns="team")
+        bob.back_up("101", NOON, b"of bob", ns="team")
+        self.assertRaisesRegex(pbswire.Refused, "403", ann.begin, "100", NOON)
+        self.assertRaisesRegex(pbswire.Refused, "403", bob.begin, "100", NOON + 1, ns="team")
+        self.assertRaisesRegex(pbswire.Refused, "403", bob.session, "reader", **snapshot)
+        self.assertEqual([row["owner"] for row in bob.must("GET", "groups", ns="team")], ["bob@pve!backup"])
+        self.assertEqual(len(ann.must("GET", "snapshots", ns="team")), 2)
+        ann.must("PUT", "protected", protected=1, **snapshot)
+        for method, call, more in (("DELETE", "snapshots", {}), ("DELETE", "groups", {}), ("POST", "prune", {"keep_last": 1}),
+                                   ("PUT", "protected", {"protected": 0}), ("POST", "gc", {}), ("POST", "verify", {}),
+                                   ("DELETE", "namespace", {"delete_groups": 1}),
+                                   ("POST", "change-owner", {"new_owner": "bob@pve"})):
+            self.assertEqual(ann.ask(method, call, **snapshot, **more)[0], 403, (method, call))
+        self.assertEqual(bob.ask("GET", "download", file_name=DISK, **snapshot)[0], 403)
+        reader = bob.session("reader", **{**snapshot, "backup_id": "101"})
+        self.assertEqual(reader.call("GET", "/chunk", {"digest": pbsblob.digest(b"of ann").hex()})[0], 403)
+        self.assertEqual(reader.call("GET", "/download", {"file-name": "../owner"})[0], 400)
+        reader.close()
+        self.assertEqual(self.client("shared", token + "0").ask("GET", "status")[0], 401)
+        self.assertEqual(Rest(self.env.node.url, self.env.ca, token).get(self.path()), [])
+
+        self.assertEqual(admin.ask("DELETE", "namespace", ns="team", delete_groups=1)[0], 400)  # one is protected
+        admin.must("PUT", "protected", protected=0, **snapshot)
+        admin.must("DELETE", "namespace", ns="team", delete_groups=1)
+        self.assertFalse((self.folder("shared") / "ns" / "team").exists())
+        self.assertEqual(admin.ask("GET", "snapshots", ns="../..")[0], 400)
+        self.assertIn(b" 401 ", self.send_raw(b"GET /api2/json/version HTTP/1.1\r\n\r\n"))
+        self.assertIn(b" 400 ", self.send_raw(b"GET / HTTP/1.1\r\nA: " + b"a" * 20000))
+        self.assertIn(b" 400 ", self.send_raw(b"POST /api2/json/access/ticket HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n"))
 
     def test_space_returns_after_a_prune_and_a_running_backup_keeps_its_chunks(self) -> None:
         client, folder = self.create("pruned", gc_delay=0), self.folder("pruned")

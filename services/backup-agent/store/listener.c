@@ -137,13 +137,16 @@ static int open_socket(const char *address, const char *port)
         errno = EINVAL;
         return -1;
     }
-    ATL_CLOSE_AT_EXIT int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     bool is_open =
         fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
         (info->ai_family != AF_INET6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
         bind(fd, info->ai_addr, info->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0;
     freeaddrinfo(info);
-    return is_open ? ATL_STEAL_FD(fd) : -1;
+    if (is_open)
+        return fd;
+    atl_close_ptr(&fd);
+    return -1;
 }
 
 static void stop_listening(struct backup_listener *listener)

@@ -51,10 +51,12 @@ static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const A
         Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store->store, job->sync->id);
         return RUN_OF(sync, last);
     }
+    if ((job->prune != NULL && job->prune->dry_run) || (job->verify != NULL && job->verify->has_backup_time))
+        return (struct run){0};
     if (job->prune != NULL)
-        return job->prune->dry_run ? (struct run){0} : RUN_OF(store, prune);
+        return RUN_OF(store, prune);
     if (job->verify != NULL)
-        return job->verify->has_backup_time ? (struct run){0} : RUN_OF(store, verify);
+        return RUN_OF(store, verify);
     return RUN_OF(store, gc);
 }
 

@@ -194,8 +194,8 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
 static int set_up(void **state)
 {
     (void)state;
-    for (uint8_t byte = 0; byte < CHUNKS; byte++)
-        digests[byte] = atl_pbs_digest_of(NULL, &byte, 1);
+    for (size_t i = 0; i < CHUNKS; i++)
+        digests[i] = atl_pbs_digest_of(NULL, &(const uint8_t){(uint8_t)i}, 1);
     flushed_count = 0;
     strcpy(folder, "/tmp/atl-store-XXXXXX");
     atl_assert(mkdtemp(folder) != NULL);
