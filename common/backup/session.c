@@ -213,6 +213,11 @@ static ssize_t receive_frames(struct atl_pbs_session *session)
     return total;
 }
 
+static bool has_ended(nghttp2_session *http)
+{
+    return !nghttp2_session_want_read(http) && !nghttp2_session_want_write(http);
+}
+
 static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_error *err)
 {
     atl_ns active_at = atl_pbs_now();
@@ -221,8 +226,7 @@ static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_err
         if (session->stopping || session->cancelled)
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
         ssize_t sent = open_calls < 0 ? -1 : send_frames(session), received = receive_frames(session);
-        if (sent < 0 || received < 0 ||
-            (!nghttp2_session_want_read(session->http) && !nghttp2_session_want_write(session->http)))
+        if (sent < 0 || received < 0 || has_ended(session->http))
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "lost the connection to the backup server %s",
                             session->authority);
         if (sent > 0 || received > 0) {
@@ -230,16 +234,15 @@ static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_err
             continue;
         }
         atl_ns deadline = active_at + (open_calls ? session->silence_limit : PING_PERIOD);
-        if (atl_pbs_connection_wait(session->connection, session->wake_fd, deadline)) {
-            active_at = open_calls ? active_at : atl_pbs_now();
-        } else if (open_calls) {
+        bool woken = atl_pbs_connection_wait(session->connection, session->wake_fd, deadline);
+        if (!woken && open_calls)
             return atl_fail(err, ATL_E_DEADLINE, NULL,
                             "the backup server %s did not answer for %" PRId64 " s", session->authority,
                             session->silence_limit / ATL_SECOND);
-        } else {
+        if (!woken)
             nghttp2_submit_ping(session->http, NGHTTP2_FLAG_NONE, NULL);
+        if (!open_calls)
             active_at = atl_pbs_now();
-        }
     }
 }
 
@@ -371,6 +374,7 @@ enum atl_code atl_pbs_session_request(struct atl_pbs_session *session, const str
     pthread_mutex_lock(&session->lock);
     if (session->failure.code == ATL_OK) {
         call.next = session->calls;
+        /* cppcheck-suppress autoVariables ; the thread unlinks the call before the wait ends */
         session->calls = &call;
         eventfd_write(session->wake_fd, 1);
     }

@@ -100,7 +100,7 @@ static void add_stream(struct atl_pbs_backup *backup, struct atl_pbs_written *wr
 static void run_backup(void)
 {
     struct atl_pbs_backup *backup = NULL;
-    struct atl_pbs_written written;
+    struct atl_pbs_written written = {0};
     struct atl_pbs_backup_options options = {key, get_text("master", NULL), get_number("limit"), 0};
     fd = open(get_text("file", ""), O_RDONLY | O_CLOEXEC);
     check(atl_pbs_backup_begin(client, &snapshot, &options, &backup, &error));
