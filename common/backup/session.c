@@ -225,8 +225,8 @@ static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_err
         int open_calls = submit_calls(session); /* resets wake_fd, so the flags are read after it */
         if (session->stopping || session->cancelled)
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
-        ssize_t sent = open_calls < 0 ? -1 : send_frames(session), received = receive_frames(session);
-        if (sent < 0 || received < 0 || has_ended(session->http))
+        ssize_t sent = send_frames(session), received = receive_frames(session);
+        if (open_calls < 0 || sent < 0 || received < 0 || has_ended(session->http))
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "lost the connection to the backup server %s",
                             session->authority);
         if (sent > 0 || received > 0) {

@@ -5,7 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/format/blob.h"
 #include "backup/reader.h"
+#include "backup/transfer.h"
 #include "backup/writer.h"
 #include "io/fs.h"
 
@@ -144,6 +146,35 @@ static void run_restore(void)
     print_progress(&progress, false);
 }
 
+/* The work that no backup can avoid: reading, finding zeros, hashing, compressing and encrypting. */
+static void *pass_chunks(void *next)
+{
+    static const uint8_t iv[ATL_PBS_IV_BYTES]; /* the blobs are discarded */
+    struct atl_pbs_codec *codec = atl_pbs_codec_new(key);
+    ATL_FREE_AT_EXIT char *data = atl_alloc0(ATL_PBS_CHUNK_BYTES);
+    ATL_BUF_AT_EXIT struct atl_buf blob = {0};
+    for (ssize_t size; (size = pread(fd, data, ATL_PBS_CHUNK_BYTES,
+                                     atomic_fetch_add((atomic_long *)next, ATL_PBS_CHUNK_BYTES))) > 0;)
+        if (!atl_pbs_is_zero(data, (size_t)size)) {
+            atl_pbs_digest_of(key, data, (size_t)size);
+            atl_pbs_blob_encode(codec, data, (size_t)size, true, key ? iv : NULL, &blob);
+        }
+    atl_pbs_codec_free(codec);
+    return NULL;
+}
+
+static void run_pass(void)
+{
+    struct atl_pbs_transfer transfer;
+    atomic_long next = 0;
+    fd = open(get_text("file", ""), O_RDONLY | O_CLOEXEC);
+    atl_assert(fd >= 0);
+    atl_pbs_transfer_init(&transfer, NULL, NULL);
+    atl_pbs_transfer_start(&transfer, (size_t)sysconf(_SC_NPROCESSORS_ONLN), SIZE_MAX, pass_chunks, &next);
+    check(atl_pbs_transfer_join(&transfer, &error));
+    atl_pbs_transfer_done(&transfer);
+}
+
 /* Sets the notes and the protection, and prints the newest snapshot. */
 static void run_annotate(void)
 {
@@ -167,7 +198,7 @@ int main(int argc, char **argv)
     atl_assert(argc > 1);
     arguments = argv + 2;
     struct atl_pbs_repository repository = {
-        .server = "127.0.0.1",
+        .server = get_text("server", "127.0.0.1"),
         .port = (uint16_t)get_number("port"),
         .datastore = get_text("store", "test"),
         .ns = get_text("ns", NULL),
@@ -187,6 +218,8 @@ int main(int argc, char **argv)
         run_backup();
     else if (strcmp(argv[1], "restore") == 0)
         run_restore();
+    else if (strcmp(argv[1], "pass") == 0)
+        run_pass();
     else if (strcmp(argv[1], "annotate") == 0)
         run_annotate();
     else

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""The client library against the independent server of tests/formats/pbswire.py."""
-import base64
+"""The client library against the independent server of tests/formats/pbswire.py, and atoll-recover on its folder."""
 import json
 import os
 import random
@@ -14,17 +13,13 @@ from typing import Any
 
 TOP = Path(__file__).resolve().parents[3]
 BUILD = Path(os.environ.get("ATL_BUILD_DIR", TOP / "build/dev"))
-sys.path.insert(0, str(TOP / "tests/formats"))
-import pbsblob  # noqa: E402
+sys.path.insert(0, str(TOP / "tests"))
+from support.snapshots import Link, Pxar, chunk_path, key_file, pbsblob, write_snapshot  # noqa: E402
 
 CHUNK = 4 << 20
 KEY, OTHER_KEY = bytes(range(32)), bytes(32)
 NOISE = random.Random(1).randbytes(CHUNK)
 IMAGE = NOISE + bytes(CHUNK) + NOISE + b"text " * 1000
-
-
-def key_file(key: bytes) -> str:
-    return json.dumps({"kdf": None, "data": base64.b64encode(key).decode()})
 
 
 class StandIn(unittest.TestCase):
@@ -72,7 +67,7 @@ class StandIn(unittest.TestCase):
         return self.store / "vm" / self._testMethodName / f"1970-01-01T00:00:{time:02}Z"
 
     def chunk(self, digest: bytes) -> Path:
-        return self.store / ".chunks" / digest.hex()[:4] / digest.hex()
+        return chunk_path(self.store, digest)
 
 
 class Client(StandIn):
@@ -146,6 +141,47 @@ class Client(StandIn):
             self.assertRegex(self.refusal("delete", fingerprint=fingerprint), "UNAVAILABLE.*" + self.server["fingerprint"])
         with socket.create_server(("127.0.0.1", 0)) as silent:
             self.assertIn("DEADLINE", self.refusal("delete", port=silent.getsockname()[1], timeout_ms=1500))
+
+
+class Recover(StandIn):
+    def recover(self, command: str, *operands: Any, key: Path | None = None, status: int = 0) -> bytes:
+        options = ["--key", key] if key else []
+        result = subprocess.run([BUILD / "bin/atoll-recover", *options, command, self.store, *operands], capture_output=True,
+                                timeout=120)
+        self.assertEqual(result.returncode, status, result.stderr)
+        return result.stderr if status else result.stdout
+
+    def test_the_store_and_the_master_key_are_enough(self) -> None:
+        master, key, target = self.folder / "master.pem", self.folder / "key.json", self.folder / "disk.raw"
+        subprocess.run(["openssl", "genrsa", "-out", master, "3072"], check=True, capture_output=True)
+        public = subprocess.run(["openssl", "rsa", "-in", master, "-pubout"], check=True, capture_output=True, text=True).stdout
+        self.back_up(IMAGE, key=KEY, master=public, ns="lab/a", id="100")
+        name = "ns/lab/ns/a/vm/100/1970-01-01T00:00:01Z"
+        self.assertIn(name.encode(), self.recover("list"))
+        self.assertIn(f"disk.img.fidx\t{len(IMAGE)}\tencrypt".encode(), self.recover("files", name))
+        self.assertIn(b"missing key", self.recover("verify", name, status=1))
+        key.write_bytes(self.recover("key", name, master))
+        self.recover("restore", name, "disk.img.fidx", target, key=key)
+        self.assertIn(b"File exists", self.recover("restore", name, "guest.conf.blob", target, key=key, status=1))
+        self.assertTrue(target.read_bytes() == IMAGE == self.recover("restore", name, "disk.img.fidx", "-", key=key))
+        self.assertEqual(self.recover("restore", name, "guest.conf.blob", "-", key=key), b"memory: 64\n")
+        self.assertIn(f"{name}\tok".encode(), self.recover("verify", key=key))
+        digest = pbsblob.digest(NOISE, KEY)
+        self.chunk(digest).unlink()
+        self.assertIn(digest.hex().encode(), self.recover("verify", key=key, status=1))
+        self.recover("restore", name, "disk.img.fidx", self.folder / "part.raw", key=key, status=1)
+        self.assertFalse((self.folder / "part.raw").exists())
+
+    def test_a_file_archive_is_unpacked(self) -> None:
+        tree = {"etc": {"hosts": b"localhost"}, "srv": {"large": NOISE[:300000], "shared": Link("etc/hosts", True)}}
+        for vmid, archive in enumerate(("root.pxar.didx", "root.mpxar.didx")):
+            name, whole, part = f"ct/{vmid}/2026-01-31T11:00:00Z", self.folder / f"whole{vmid}", self.folder / f"part{vmid}"
+            write_snapshot(self.store, name, Pxar(tree, "mpxar" in archive).indexes)
+            self.recover("extract", name, archive, whole)
+            self.assertTrue((whole / "srv/large").read_bytes() == NOISE[:300000])
+            self.assertTrue((whole / "srv/shared").samefile(whole / "etc/hosts"))
+            self.recover("extract", name, archive, part, "/srv")
+            self.assertEqual((part / "shared").read_bytes(), b"localhost")
 
 
 if __name__ == "__main__":
