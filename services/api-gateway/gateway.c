@@ -35,6 +35,7 @@ static void release_call(struct gateway_call *call)
     gateway_lane_leave(call);
     atl_timer_free(ATL_STEAL(call->delay));
     gateway_console_free(call);
+    gateway_download_free(call);
 }
 
 /* Frees the call's resources and sends the answer, which returns the request to the server. */
@@ -228,7 +229,7 @@ static void on_done(struct gateway_call *call, const struct atl_reply *reply)
     const struct atl_rpc *rpc = call->match.rpc;
     if (reply->code == ATL_OK) {
         gateway_propagate_revision(call, reply);
-        if (!gateway_console_upgrade(call))
+        if (!gateway_console_upgrade(call) && !gateway_download_begin(call, reply))
             gateway_answer(call, rpc, reply);
         return;
     }

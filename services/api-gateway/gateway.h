@@ -87,6 +87,7 @@ struct gateway_call {
     struct gateway_upload *upload;
     struct gateway_params params;
     struct gateway_console *console;
+    struct gateway_download *download;
     const ProtobufCMessage *input; /* decoded from params */
     const char *set_cookie;        /* header of the answer, or NULL */
     struct gateway_turn turn;
@@ -160,6 +161,11 @@ void gateway_console_free(struct gateway_call *call); /* does nothing without a 
 const ProtobufCMessage *gateway_console_name_proxy(struct gateway_call *call, const ProtobufCMessage *output);
 /* Appends the answer of spiceproxy as a connection file for remote-viewer. */
 void gateway_console_write_file(const ProtobufCMessage *output, struct atl_buf *out);
+
+/* After the method has succeeded: streams the file of its reply and returns true, if the method is a
+ * download. */
+bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply);
+void gateway_download_free(struct gateway_call *call); /* does nothing without a download */
 
 /* Starts streaming a multipart body. Called when the head of an upload request has arrived. */
 void gateway_upload_begin(struct gateway_call *call);

@@ -86,6 +86,11 @@ ATL_MUST_CHECK enum atl_code cli_console_run(struct cli_args *args, const struct
                                              struct atl_arena *arena, struct atl_errors *errors,
                                              struct atl_error *err);
 
+/* Both transports write the answer of such a method to standard output, and return no JSON. */
+bool cli_is_download(const struct atl_rpc *rpc);
+/* Connects to the offer of the reply and copies the bytes. Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code cli_download_copy(const ProtobufCMessage *reply, struct atl_error *err);
+
 /* Adds the parameter `node` if the method needs it and it is missing. Expands a short task id. */
 ATL_MUST_CHECK enum atl_code cli_node_add(struct cli_args *args, const struct cli_transport *transport,
                                           struct atl_arena *arena, struct atl_error *err);

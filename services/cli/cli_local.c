@@ -166,7 +166,9 @@ static void on_reply(const struct atl_reply *reply, void *user)
     answer->has_arrived = true;
     for (size_t i = 0; i < reply->warning_count; i++)
         cli_warn(reply->warnings[i]);
-    if (reply->code == ATL_OK && answer->json == NULL) {
+    if (reply->code == ATL_OK && cli_is_download(answer->rpc)) {
+        answer->code = cli_download_copy(reply->output, answer->err);
+    } else if (reply->code == ATL_OK && answer->json == NULL) {
         answer->output = atl_unpack(answer->rpc->output, reply->packed, reply->packed_size, answer->arena);
     } else if (reply->code == ATL_OK) {
         atl_json_encode(answer->rpc->output, reply->output, answer->json, NULL);

@@ -5,8 +5,10 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli_channel.h"
+#include "io/fs.h"
 
 enum { ANSWER_MAX = 64 << 20 };
 
@@ -15,6 +17,7 @@ struct remote {
     char *base;          /* "https://host:8006/api2/json" */
     char *authorization; /* header line with the token */
     struct atl_buf answer;
+    bool is_download; /* a successful answer goes to standard output */
 };
 
 static void remote_close(void *self)
@@ -33,6 +36,10 @@ static void remote_close(void *self)
 static size_t on_data(char *bytes, size_t size, size_t count, void *user)
 {
     struct remote *remote = user;
+    long status = 0;
+    (void)curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (remote->is_download && status == 200)
+        return atl_write_all(STDOUT_FILENO, bytes, size * count) ? size * count : 0;
     if (remote->answer.length + size * count > ANSWER_MAX)
         return 0;
     atl_buf_add(&remote->answer, bytes, size * count);
@@ -161,7 +168,7 @@ static enum atl_code perform_request(struct remote *remote, const char *url, str
     if (done != CURLE_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", remote->base, curl_easy_strerror(done));
     (void)curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
-    return read_answer(remote, status, ret_json, errors, err);
+    return remote->is_download && status == 200 ? ATL_OK : read_answer(remote, status, ret_json, errors, err);
 }
 
 static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
@@ -248,7 +255,11 @@ static enum atl_code remote_call(void *self, const struct atl_rpc *rpc, const st
     if (!body)
         (void)curl_easy_setopt(remote->curl, CURLOPT_HTTPGET, 1L);
     (void)curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, verbs[rpc->verb]);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_TIMEOUT_MS, (long)rpc->deadline_ms + 5000L);
+    remote->is_download = cli_is_download(rpc);
+    (void)curl_easy_setopt(remote->curl, CURLOPT_TIMEOUT_MS,
+                           remote->is_download ? 0L : (long)rpc->deadline_ms + 5000L);
+    (void)curl_easy_setopt(remote->curl, CURLOPT_LOW_SPEED_LIMIT, remote->is_download ? 1L : 0L);
+    (void)curl_easy_setopt(remote->curl, CURLOPT_LOW_SPEED_TIME, remote->is_download ? 3600L : 0L);
     return perform_request(remote, url.data, ret_json, errors, err);
 }
 

@@ -53,6 +53,8 @@ static void print_json(enum cli_output output, const char *json, struct atl_buf 
 static enum atl_code print_answer(const struct cli_args *args, enum cli_form form, const char *json,
                                   struct atl_error *err)
 {
+    if (cli_is_download(args->command->rpc))
+        return ATL_OK;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct cli_table_options options = {.width = terminal_width(), .zone_offset = zone_offset};
     enum atl_code code = ATL_OK;
@@ -74,7 +76,7 @@ static void print_confirmation(const struct cli_args *args, const struct cli_tra
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct atl_words *words = args->command->rpc->words;
-    if (!wants_table(args))
+    if (!wants_table(args) || cli_is_download(args->command->rpc))
         return;
     cli_confirm_done(args, json, &text);
     if (words != NULL && words->pending != NULL && args->command->shortcut == NULL) {

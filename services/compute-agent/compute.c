@@ -8,6 +8,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
+#include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
 #include "guest/boot.h"
 #include "io/fs.h"
@@ -21,9 +22,10 @@
 #include "tree/cache_text.h"
 
 static const struct compute_module *const all_modules[] = {
-    &compute_vm_module,        &compute_ha_module,         &compute_ct_module,      &compute_node_module,
-    &compute_console_module,   &compute_schedule_module,   &compute_backup_module,  &compute_vm_backup_module,
-    &compute_ct_backup_module, &compute_job_assist_module, &compute_replica_module,
+    &compute_vm_module,         &compute_ha_module,           &compute_ct_module,
+    &compute_node_module,       &compute_console_module,      &compute_schedule_module,
+    &compute_backup_module,     &compute_vm_backup_module,    &compute_ct_backup_module,
+    &compute_job_assist_module, &compute_file_restore_module, &compute_replica_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 

@@ -36,6 +36,7 @@ LONG = {
     "component.kill": LongTest(60, ("common/bus/", "common/task/", "common/service/")),
     "component.life": LongTest(110, (COMPUTE, STORAGE)),
     "component.many_guests": LongTest(50, ("common/task/", STORAGE)),
+    "component.file_restore": LongTest(70, ("services/backup-agent/mover/browse/", COMPUTE + "backup/file_")),
     "component.package": LongTest(35, ("deploy/",)),
     "component.vm": LongTest(110, VM),
     "component.vm_devices": LongTest(80, VM),

@@ -58,6 +58,7 @@ struct gateway_answer_writer {
     void (*drained)(struct gateway_request *request);
     /* Only for a WebSocket: consumes what the client sends after the head. Its `end` is not used. */
     const struct gateway_body_reader *input;
+    bool drops_on_stop; /* an answer that a stopping server cuts short must not look complete */
 };
 
 /* One request, from its head to its answer. A handler owns it until it replies or on_gone was called. */

@@ -113,7 +113,7 @@ void gateway_streams_stop(struct gateway_conn *conn)
         if (request->state != GATEWAY_STREAMING || request->replied)
             continue;
         gateway_request_gone(request);
-        if (conn->blocked && !request->head.http2)
+        if (request->writer->drops_on_stop || (conn->blocked && !request->head.http2))
             gateway_request_drop(request); /* do not wait for a client that does not read */
         else
             gateway_request_end(request);

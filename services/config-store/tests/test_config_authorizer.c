@@ -242,6 +242,7 @@ static const char *const table[][2] = {
     {"* /nodes/{node}/backup-stores/*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET /storage/{storage}/keys", ""},
     {"* /storage*", "PVE@(Admin|DatastoreAdmin)"},
+    {"GET " STORAGE "/file-restore/*", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},
     {"GET " STORAGE "*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
     {"* " STORAGE "/@(content*|prunebackups)", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},
     {"* " STORAGE "*", "PVE@(Admin|DatastoreAdmin)"},

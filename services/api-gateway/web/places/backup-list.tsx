@@ -8,9 +8,11 @@ import type { Row } from '../forms/data';
 import { openPanel } from '../forms/panel';
 import { Section, type RowAction } from '../forms/section';
 import { Button } from '../ui/button';
+import { t as files } from '../words/backup-files';
 import { t } from '../words/backups';
 import { t as common } from '../words/common';
 import { t as forms } from '../words/forms';
+import { BackupFiles } from './backup-files';
 import { PrunePanel } from './backup-prune';
 import { BackupConfiguration, Restore } from './backup-restore';
 
@@ -46,6 +48,7 @@ function actionsOf({ node, vmid }: BackupListProps): RowAction[] {
     // prettier-ignore
     return [
         { name: 'restore', icon: 'restart', label: t('restore'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
+        { name: 'files', icon: 'find', label: files('files'), view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
         { name: 'configuration', icon: 'list', label: t('configuration'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
     ];
 }

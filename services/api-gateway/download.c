@@ -1,0 +1,108 @@
+/*
+ * Passes a file from a backup on to the client (proto/atoll/backup/v1/file_restore.proto). The gateway reads
+ * more only when the client has taken everything. If the source breaks off, the gateway drops the client, so
+ * that a part never looks complete.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "atoll/backup/v1/file_restore.msg.h"
+#include "gateway.h"
+#include "stream/console.h"
+
+enum { PIECE = 28 << 10 };
+
+struct gateway_download {
+    struct gateway_call *call;
+    struct atl_console source;
+    struct atl_watch *watch;
+};
+
+void gateway_download_free(struct gateway_call *call)
+{
+    struct gateway_download *download = ATL_STEAL(call->download);
+    if (download == NULL)
+        return;
+    atl_watch_free(download->watch);
+    atl_console_done(&download->source);
+    free(download);
+}
+
+static void on_source(void *user, ATL_UNUSED unsigned int events)
+{
+    struct gateway_download *download = user;
+    struct gateway_call *call = download->call;
+    char bytes[PIECE];
+    ssize_t count = recv(download->source.fd, bytes, sizeof bytes, 0);
+    if (count < 0 && (errno == EAGAIN || errno == EINTR))
+        return;
+    if (count > 0) {
+        atl_watch_free(ATL_STEAL(download->watch));
+        (void)gateway_request_write(call->request, bytes, (size_t)count); /* an empty queue never refuses */
+        return;
+    }
+    bool is_complete = count == 0 && atl_console_complete(&download->source);
+    gateway_download_free(call);
+    if (is_complete)
+        gateway_request_end(call->request);
+    else
+        gateway_request_drop(call->request);
+}
+
+static void on_drained(struct gateway_request *request)
+{
+    const struct gateway_call *call = request->user;
+    struct gateway_download *download = call->download;
+    if (download->watch == NULL)
+        download->watch =
+            atl_loop_fd(call->gateway->options.loop, download->source.fd, ATL_READ, on_source, download);
+}
+
+/* The guest chose the name, so all other bytes are escaped. */
+static const char *make_disposition(const char *name, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_text(&text, "attachment; filename*=UTF-8''");
+    for (size_t i = 0; name[i] != '\0' && i < 300; i++) {
+        if (strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_", name[i]) != NULL)
+            atl_buf_char(&text, name[i]);
+        else
+            atl_buf_printf(&text, "%%%02X", (unsigned char)name[i]);
+    }
+    return atl_arena_strdup(arena, text.data);
+}
+
+bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply)
+{
+    static const struct gateway_answer_writer writer = {.drained = on_drained, .drops_on_stop = true};
+    if (call->match.rpc->output != &atl_msg_backup_v1_FileDownloadReply)
+        return false;
+    const Atoll__Backup__V1__FileDownloadReply *output = (const void *)reply->output;
+    struct atl_console source = {.fd = -1};
+    struct atl_error error = {0};
+    gateway_lane_leave(call);
+    if (atl_console_connect(output->offer, &source, &error) != ATL_OK) {
+        gateway_fail_text(call, 500, "cannot start the download: %s", error.text);
+        return true;
+    }
+    const struct gateway_header headers[] = {
+        {"content-disposition", make_disposition(output->filename, &call->request->arena)},
+        {"x-accel-buffering", "no"}, /* for nginx */
+    };
+    const struct gateway_answer answer = {.status = 200,
+                                          .type = "application/octet-stream",
+                                          .extra = headers,
+                                          .extra_count = ATL_COUNT(headers)};
+    if (strcmp(call->request->head.method, "HEAD") == 0) {
+        atl_console_done(&source);
+        gateway_request_reply(call->request, &answer);
+        return true;
+    }
+    call->download = atl_new0(struct gateway_download);
+    *call->download = (struct gateway_download){.call = call, .source = source};
+    if (gateway_request_open(call->request, &answer, &writer)) /* otherwise on_gone has freed the download */
+        on_drained(call->request);
+    return true;
+}

@@ -1,0 +1,127 @@
+// Browses the files in a backup, and downloads files and folders.
+import { useState } from 'preact/hooks';
+import { request } from '../app/api';
+import { useLoad } from '../app/use-api';
+import { encodeRequest } from '../core/request';
+import { isOn } from '../core/schema';
+import { formatValue } from '../forms/answer';
+import { Button } from '../ui/button';
+import { Loaded, Table, type Column } from '../ui/parts';
+import { t } from '../words/backup-files';
+
+const FILES = '/nodes/{node}/storage/{storage}/file-restore';
+const LIST_TIMEOUT_MS = 610_000;
+const ROWS_MAX = 300;
+
+type Backup = { node: string; storage: string; volume: string };
+type Folder = { text: string; filepath: string };
+type Entry = Folder & { type: string; leaf: unknown; size?: number; mtime?: number };
+
+/** Links, so that the browser streams the download to the disk. */
+function Downloads({ backup, entry }: { backup: Backup; entry: Entry }) {
+    const { filepath, text: name } = entry;
+    const link = (text: string, label: string, tar: number) => (
+        <a
+            class="btn"
+            download=""
+            aria-label={label}
+            href={encodeRequest(`GET ${FILES}/download`, { ...backup, filepath, tar }).url}
+        >
+            {text}
+        </a>
+    );
+    if (entry.type === 'f' || entry.type === 'h') return link(t('download'), t('downloadFile', { name }), 0);
+    if (isOn(entry.leaf)) return null;
+    return (
+        <>
+            {link('zip', t('downloadAs', { name, format: 'zip' }), 0)}{' '}
+            {link('tar.zst', t('downloadAs', { name, format: 'tar.zst' }), 1)}
+        </>
+    );
+}
+
+function Entries({
+    backup,
+    entries,
+    open,
+}: {
+    backup: Backup;
+    entries: Entry[];
+    open: (to: Folder) => void;
+}) {
+    const [filter, setFilter] = useState('');
+    const matching = entries.filter((entry) => entry.text.toLowerCase().includes(filter.toLowerCase()));
+    const nameOf = (entry: Entry) =>
+        isOn(entry.leaf) ? (
+            entry.text
+        ) : (
+            <Button kind="bare" icon="right" onClick={() => open(entry)}>
+                {entry.text}
+            </Button>
+        );
+    const columns: Column<Entry>[] = [
+        { title: t('name'), cell: nameOf },
+        { title: t('size'), cell: ({ size }) => size !== undefined && formatValue('size', size) },
+        {
+            title: t('changed'),
+            cell: ({ mtime }) => mtime !== undefined && formatValue('ctime', mtime),
+            minor: true,
+        },
+        { title: t('download'), cell: (entry) => <Downloads {...{ backup, entry }} /> },
+    ];
+    return (
+        <>
+            {entries.length > ROWS_MAX && (
+                <input
+                    type="search"
+                    aria-label={t('filter')}
+                    placeholder={t('filter')}
+                    onInput={(event) => setFilter(event.currentTarget.value)}
+                />
+            )}
+            <Table
+                label={t('files')}
+                {...{ columns }}
+                rows={matching.slice(0, ROWS_MAX)}
+                empty={filter ? undefined : t('empty')}
+            />
+            {matching.length > ROWS_MAX && (
+                <p class="muted">{t('more', { count: ROWS_MAX, total: matching.length })}</p>
+            )}
+        </>
+    );
+}
+
+export function BackupFiles(backup: Backup) {
+    const [trail, setTrail] = useState<Folder[]>([]);
+    const folders = [{ text: t('top'), filepath: '/' }, ...trail];
+    const { filepath } = folders[trail.length];
+    const listing = useLoad(`${backup.volume} ${filepath}`, () =>
+        request<Entry[]>(
+            `GET ${FILES}/list`,
+            { ...backup, filepath },
+            { signal: AbortSignal.timeout(LIST_TIMEOUT_MS) },
+        ),
+    );
+    return (
+        <>
+            <nav aria-label={t('path')}>
+                {folders.map((folder, depth) => (
+                    <Button kind="bare" onClick={() => setTrail(trail.slice(0, depth))}>
+                        {folder.text} /
+                    </Button>
+                ))}
+            </nav>
+            {listing.data === undefined && listing.error === undefined && <p class="muted">{t('waiting')}</p>}
+            <Loaded from={listing}>
+                {(entries) => (
+                    <Entries
+                        key={filepath}
+                        {...{ backup, entries }}
+                        open={(to) => setTrail([...trail, to])}
+                    />
+                )}
+            </Loaded>
+        </>
+    );
+}

@@ -1,0 +1,102 @@
+/* The service FileRestore: finds the backup, checks the permission, and passes the request to a session. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/backup/v1/file_restore.msg.h"
+#include "atoll/backup/v1/place.msg.h"
+#include "backup/file_restore.h"
+
+/* Lives in the request's arena. */
+struct locate_op {
+    struct compute_file_restore *module;
+    struct atl_request *request;
+    const char *storage;
+    Atoll__Backup__V1__BrowseRequest question;
+};
+
+/* vmid 0: the backup names no guest. */
+static enum atl_code check_permission(const struct locate_op *op, uint32_t vmid, struct atl_error *err)
+{
+    static const char *const allocate[] = {"Datastore.Allocate", NULL};
+    static const char *const backup[] = {"VM.Backup", NULL};
+    struct atl_authorizer *authorizer = op->module->compute->authorizer;
+    const struct atl_principal *principal = atl_request_principal(op->request);
+    struct atl_arena *arena = atl_request_arena(op->request);
+    enum atl_code code = atl_authorizer_require(
+        authorizer, principal, atl_arena_format(arena, "/storage/%s", op->storage), allocate, err);
+    if (code == ATL_OK || vmid == 0)
+        return code;
+    return atl_authorizer_require(authorizer, principal, atl_arena_format(arena, "/vms/%" PRIu32, vmid),
+                                  backup, err);
+}
+
+static void on_located(const struct atl_reply *reply, void *user)
+{
+    struct locate_op *op = user;
+    struct atl_error error = reply->error;
+    if (reply->code != ATL_OK) {
+        atl_request_fail(op->request, &error, NULL);
+        return;
+    }
+    Atoll__Backup__V1__BackupPlace place = *(const Atoll__Backup__V1__BackupPlace *)reply->output;
+    if (check_permission(op, place.vmid, &error) != ATL_OK)
+        atl_request_fail(op->request, &error, NULL);
+    else
+        compute_file_session_submit(op->module, op->request, &place, &op->question);
+}
+
+static void locate_backup(struct locate_op op, const char *volume)
+{
+    struct atl_arena *arena = atl_request_arena(op.request);
+    Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
+    size_t length = strcspn(volume, ":/");
+    bool has_storage = volume[length] == ':';
+    if (has_storage && (length != strlen(op.storage) || strncmp(volume, op.storage, length) != 0)) {
+        struct atl_error error = {0};
+        (void)atl_fail(&error, ATL_E_INVALID, "volume", "the volume is not on storage '%s'", op.storage);
+        atl_request_fail(op.request, &error, NULL);
+        return;
+    }
+    locate.volid = atl_arena_format(arena, "%s:%s", op.storage, has_storage ? volume + length + 1 : volume);
+    (void)atl_bus_call(op.module->compute->bus, &atl_rpc_backup_v1_BackupPlaces_Locate, &locate.base,
+                       &(struct atl_call_options){0}, on_located, atl_arena_copy(arena, &op, sizeof op));
+}
+
+static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Backup__V1__FileListRequest *in = (const void *)input;
+    struct locate_op op = {user, request, in->storage, pb_backup_browse_request()};
+    op.question.filepath = in->filepath;
+    locate_backup(op, in->volume);
+}
+
+static void handle_download(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Backup__V1__FileDownloadRequest *in = (const void *)input;
+    struct locate_op op = {user, request, in->storage, pb_backup_browse_request()};
+    op.question.filepath = in->filepath;
+    pb_backup_browse_request_set_download(&op.question, true);
+    pb_backup_browse_request_set_tar(&op.question, in->tar);
+    locate_backup(op, in->volume);
+}
+
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    static const struct atl_handler handlers[] = {{"ListFiles", handle_list},
+                                                  {"DownloadFile", handle_download}};
+    (void)err;
+    struct compute_file_restore *module = atl_new0(struct compute_file_restore);
+    module->compute = compute;
+    atl_bus_serve(compute->bus, &atl_svc_backup_v1_FileRestore, handlers, ATL_COUNT(handlers), module);
+    *ret_self = module;
+    return ATL_OK;
+}
+
+static void close_module(void *self)
+{
+    compute_file_sessions_close(self);
+    free(self);
+}
+
+const struct compute_module compute_file_restore_module = {
+    .name = "files", .open = open_module, .close = close_module};
