@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Offline and live migration of VMs. A VM runs exactly once, whichever process is killed during the migration."""
+import copy
 import os
 import random
 import re
@@ -12,13 +13,14 @@ import support_path  # noqa: F401
 from support import spice
 from support.deploy import NodeError, guests
 from support.paths import TOP
-from support.rest import ApiError
+from support.rest import ApiError, TaskError
 from support.skips import FULL, require_root, slow
 from support.testbed import Testbed
 from support.wait import wait_until
 
 VM = 500
 FILE = "crash-at"
+LEFTOVER = f'<domain type="qemu"><name>atoll-{VM}</name><memory>16384</memory><os><type>hvm</type></os></domain>'
 
 
 def all_points():
@@ -225,6 +227,25 @@ class Migration(unittest.TestCase):
             self.assert_settled(target, running=True)
             self.assertEqual(self.boot_id(target), boot)
             self.assertTrue(downtime, log)
+
+    def test_2_a_start_takes_the_guest_over(self) -> None:
+        self.ensure(1, running=True)
+        boot, rest, status = self.boot_id(1), self.rest(2), f"/nodes/n2/qemu/{VM}/status/"
+        rest.post("/access/users", userid="power@pve")
+        rest.put("/access/acl", path="/vms", users="power@pve", roles="PVEVMUser")
+        token = rest.post("/access/users/power@pve/token/only", privsep=0)
+        weak = copy.copy(rest)
+        weak.token = f"{token['full-tokenid']}={token['value']}"
+        with self.assertRaisesRegex(ApiError, "VM.Migrate"):
+            weak.post(status + "start", migratedfrom="n1")
+        rest.wait(rest.post(status + "start", migratedfrom="n1", stateuri="unix", migration_type="insecure"), 120)
+        self.assert_settled(2, running=True)
+        with self.assertRaisesRegex(TaskError, "node 'n1' does not own"):
+            rest.wait(rest.post(status + "stop", migratedfrom="n1"))
+        self.testbed.exec(1, "sh", "-c", f"echo '{LEFTOVER}' >/run/leftover.xml && virsh create --paused /run/leftover.xml")
+        rest.wait(rest.post(f"/nodes/n1/qemu/{VM}/status/stop", migratedfrom="n2"))
+        self.assert_settled(2, running=True)
+        self.assertEqual(self.boot_id(2), boot)
 
     def test_a_paused_guest(self):
         self.ensure(1, running=True)
@@ -505,9 +526,6 @@ class Migration(unittest.TestCase):
             self.migrate(1, 9)
         with self.assertRaisesRegex(ApiError, "can't migrate running VM without --online"):
             self.migrate(1, 2)
-        with self.assertRaises(ApiError) as caught:
-            self.migrate(1, 2, online=1, migration_type="insecure")
-        self.assertEqual(caught.exception.status, 501)
         self.testbed.exec(1, "ip", "link", "add", "vmbr9", "type", "bridge")
         self.addCleanup(self.testbed.exec, 1, "ip", "link", "del", "vmbr9")
         rest.put(f"/nodes/n1/qemu/{VM}/config", net1="virtio,bridge=vmbr9", net2="virtio,bridge=vmbr9")

@@ -2,6 +2,7 @@
 """Guests move between two nodes that are not in one cluster. A failed move leaves the guest usable and the target empty."""
 import hashlib
 import os
+import pathlib
 import ssl
 import unittest
 from typing import Any
@@ -66,6 +67,32 @@ class Remote(unittest.TestCase):
         self.assertNotIn("failed", self.testbed.exec(2, "qemu-io", "-c", "read -P 90 0 16M", disk).stdout)
         self.target.wait(self.target.post("/nodes/n2/qemu/200/status/start"))
         self.target.wait(self.target.post("/nodes/n2/qemu/200/status/stop"))
+
+    def test_a_running_virtual_machine_moves_or_keeps_running_here(self) -> None:
+        path = self.make_vm(104, ide2="near:cloudinit", scsi1="near:0.001", net0="virtio,bridge=vmbr0")
+        self.source.put(f"{path}/config", delete="scsi1")
+        self.source.wait(self.source.post(f"{path}/status/start"))
+        self.testbed.exec(2, "ip", "link", "add", "vmbr8", "type", "bridge")
+        with self.assertRaisesRegex(ApiError, "without --online"):
+            self.move(path)
+        for node, point in ((1, "vm-source-sent"), (2, "vm-target-whole")):
+            pathlib.Path(self.testbed.node(node).state_dir, "compute-agent", "crash-at").write_text(point + "\n", "utf-8")
+            with self.assertRaises(TaskError):
+                self.source.wait(self.move(path, online=1, delete=1))
+            wait_for("the rollback", 120, lambda: "lock" not in self.source.get(f"{path}/config"))
+            self.assert_nothing_moved(path, 104)
+            self.assertIn("running", self.source.post(f"{path}/monitor", command="info status"), point)
+        self.source.wait(self.move(path, online=1, delete=1, target_vmid=204, target_bridge="vmbr8"))
+        moved = "/nodes/n2/qemu/204"
+        self.assertIn("running", self.target.post(f"{moved}/monitor", command="info status"))
+        self.assertIn("tap204i0", self.testbed.exec(2, "ip", "link", "show", "master", "vmbr8").stdout)
+        self.assertEqual(self.source.get("/nodes/n1/storage/near/content", vmid=104), [])
+        self.assertNotIn("atoll-104", self.testbed.exec(1, "virsh", "list", "--name").stdout)
+        config = self.target.get(f"{moved}/config")
+        self.assertRegex(config["unused0"], "^far:204/vm-204-disk")
+        self.target.wait(self.target.post(f"{moved}/status/stop"))
+        disk = config["scsi0"].split(",")[0].replace("far:", "/srv/far/images/")
+        self.assertNotIn("failed", self.testbed.exec(2, "qemu-io", "-c", "read -P 90 0 16M", disk).stdout)
 
     def test_a_container_restarts_on_the_target_or_here(self) -> None:
         guests.make_images(None, None)

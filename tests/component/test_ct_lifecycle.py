@@ -193,9 +193,59 @@ class Settings(Case):
         self.act(105, "start")
         self.act(105, "stop")
         self.assertEqual(read(node.top + "/hooks"), "105 pre-start\n105 post-start\n105 pre-stop\n105 post-stop\n")
+        self.act(105, "start")
+        self.inside(105, "/bin/busybox poweroff -f")
+        wait_for("post-stop without a command", 60,
+                 lambda: read(node.top + "/hooks").split()[9::2] == ["pre-start", "post-start", "post-stop"])
         put_file("veto", b"")
         self.task_fails("hookscript error for 105 on pre-start", rest.post(f"{LXC}/105/status/start"))
         self.assertEqual(rest.get(f"{LXC}/105/status/current")["status"], "stopped")
+
+    def test_mknod_creates_only_harmless_devices(self) -> None:
+        self.create(109, features="mknod=1", start=1)
+        done = self.inside(109, "cd /root && /bin/busybox mknod zero c 1 5 && /bin/busybox stat -c '%u %a' zero &&"
+                                "/bin/busybox head -c 2 zero && /bin/busybox mknod /root/whiteout c 0 0")
+        self.assertEqual((done.stdout, done.stderr), ("0 644\n\0\0", ""))
+        for refused, cause in (("mem c 1 1", "not permitted"), ("disk b 7 0", "not permitted"), ("zero c 1 5", "exists")):
+            self.assertIn(cause, self.inside(109, f"/bin/busybox mknod /root/{refused}").stderr)
+        self.act(109, "stop")
+        rest.put(f"{LXC}/109/config", delete="features")
+        self.act(109, "start")
+        self.assertIn("not permitted", self.inside(109, "/bin/busybox mknod /root/null c 1 3").stderr)
+
+    def test_the_host_runs_dhcp_also_after_a_reboot(self) -> None:
+        server = subprocess.Popen(["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--interface=vmbr0",
+                                   "--no-ping", "--leasefile-ro", "--dhcp-range=10.66.1.77,10.66.1.77"],
+                                  stderr=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.terminate)
+        self.create(113, net0="name=lan0,bridge=vmbr0,ip=dhcp,host-managed=1", start=1)
+
+        def has_lease() -> bool:
+            routes = self.inside(113, "/bin/busybox ip route").stdout
+            return "default via 10.66.1.1" in routes and "10.66.1.77" in routes
+
+        def clients() -> list[str]:
+            return [row for row in output("ps", "-wweo", "uid=,args=").splitlines() if "udhcpc -f -A 3 -i lan0" in row]
+        wait_for("the lease", 60, has_lease)
+        self.assertEqual({row.split()[0] for row in clients()}, {"65534"})
+        self.inside(113, "true >/dev/before; /bin/busybox reboot -f")
+        wait_for("the reboot", 60, lambda: self.inside(113, "test ! -e /dev/before").returncode == 0)
+        wait_for("the second lease", 60, has_lease)
+        self.act(113, "stop")
+        wait_for("the client to exit", 60, lambda: not clients())
+
+    def test_force_replaces_a_stopped_container(self) -> None:
+        self.create(114, mp0="local:0.01,mp=/srv", start=1)
+        again = {"vmid": 114, "ostemplate": "local:vztmpl/busybox.tar.zst", "rootfs": "other:0", "hostname": "new"}
+        self.refused(500, "already exists", rest.post, LXC, **again)
+        self.refused(500, "is running", rest.post, LXC, force=1, **again)
+        self.act(114, "stop")
+        self.refused(500, "nowhere", rest.post, LXC, force=1, **{**again, "rootfs": "nowhere:1"})
+        self.refused(400, "would be removed", rest.post, LXC, force=1, mp0=self.config(114)["mp0"], **again)
+        self.assertEqual(len(volumes(114)), 2)
+        self.ok(rest.post(LXC, force=1, **again))
+        self.assertEqual((self.config(114)["hostname"], volumes(114)), ("new", ["other:subvol-114-disk-0.subvol"]))
 
     def test_settings_that_reach_the_host_need_sys_modify(self) -> None:
         self.create(106, lock="backup")
@@ -205,6 +255,7 @@ class Settings(Case):
         self.refused(400, "only tasks set", rest.put, config, lock="create")
         user = client("settings@pve", ("/", "PVEAdmin"))
         for setting in ({"dev0": "/dev/zero"}, {"hookscript": "local:snippets/hook"}, {"lock": "backup"},
+                        {"features": "mknod=1"},
                         {"mp0": "local:0.01,mp=/a,idmap=passthrough"}, {"mp0": "/dev/zero,mp=/a"}):
             self.refused(403, "(/, Sys.Modify)", user.put, config, **setting)
             self.refused(403, "(/, Sys.Modify)", user.post, LXC, vmid=107, ostemplate="local:vztmpl/busybox.tar.zst",
@@ -249,7 +300,12 @@ class Images(Case):
         put_file("local/template/cache/docker.tar", oci.docker_archive(self.layers(), {"Cmd": ["/bin/sh"]}))
         self.create(111, "docker.tar")
         self.assertEqual(self.config(111)["entrypoint"], "/bin/sh")
-        for text, archive in (("no image for linux/amd64", oci.oci_archive([{"a": b""}], {}, "arm64")),
+        plain = oci.docker_archive([{"a": b"original"}], {})
+        layout = bytearray(oci.oci_archive([{"a": b"original"}], {}))
+        layout[layout.index(b"\x1f\x8b\x08") + 4] ^= 1  # the time in the gzip header, which only the digest covers
+        for text, archive in (("does not match its digest", bytes(layout)),
+                              ("does not match its digest", plain.replace(b"original", b"modified")),
+                              ("no image for linux/amd64", oci.oci_archive([{"a": b""}], {}, "arm64")),
                               ("its user 'nobody'", oci.oci_archive([{"a": b""}], {"User": "nobody"}))):
             put_file("local/template/cache/unfit.tar", archive)
             self.task_fails(text, rest.post(LXC, vmid=112, ostemplate="local:vztmpl/unfit.tar", rootfs="local:0"))
@@ -333,6 +389,14 @@ class Volumes(VolumeCase):
         self.assertNotIn("unused0", self.config(123))
         self.ok(rest.delete(f"{LXC}/123/snapshot/two"))
         self.assertEqual(self.config(123)["unused0"], "local:123/vm-123-disk-1.raw")
+
+    def test_the_schedule_takes_a_snapshot_and_deletes_the_oldest(self) -> None:
+        self.create(124, rootfs="local:0")
+        self.ok(rest.post(f"{LXC}/124/snapshot", snapname="auto-monthly-200001"))
+        rest.put(f"{LXC}/124/config", **{"snapshot-schedule": "monthly=1"})
+        wait_for("the retention", 90, lambda: "auto-monthly-200001" not in self.snapshots(124) and
+                 not rest.get(f"/nodes/{NODE}/tasks", source="active"), 0.5)
+        self.assertRegex(" ".join(sorted(self.snapshots(124))), r"^auto-monthly-20\d{4} current$")
 
     def test_clones_and_templates(self) -> None:
         self.create_filled(130, description="notes")

@@ -195,6 +195,72 @@ class Devices(unittest.TestCase):
         self.rest.wait(self.rest.delete(self.env.path("qemu", 120)))
         self.assertEqual(self.rest.get(self.env.path("storage", "local", "content"), vmid=120), [])
 
+    def test_efi_and_tpm_state_follow_a_rollback(self) -> None:
+        self.create(121, memory=64, bios="ovmf", efidisk0="local:1,efitype=4m", tpmstate0="local:1,version=v2.0", freeze=1)
+        config = self.rest.get(self.url(121))
+        paths = [self.rest.get(self.env.path("storage", "local", "content", config[key].split(",")[0]))["path"]
+                 for key in ("efidisk0", "tpmstate0")]
+
+        def digests() -> list[str]:
+            return [self.env.run("sha256sum", path).stdout for path in paths]
+        empty = digests()
+        self.start(121)
+        self.power(121, "stop")
+        self.rest.wait(self.rest.post(self.url(121, "snapshot"), snapname="kept"))
+        kept = digests()
+        for path in paths:
+            self.env.run("dd", "if=/dev/urandom", f"of={path}", "bs=4096", "count=1", "conv=notrunc")
+        self.assertEqual(len({*empty, *kept, *digests()}), 6)
+        self.rest.wait(self.rest.post(self.url(121, "snapshot", "kept", "rollback")))
+        self.assertEqual(digests(), kept)
+        self.power(121, "start")
+        self.assertIn("tpm-tis", self.monitor(121, "info tpm"))
+
+    def test_display_and_network_options(self) -> None:
+        self.create(122, vga="qxl,clipboard=vnc", spice_enhancements="foldersharing=1,videostreaming=all", net0="virtio")
+        self.start(122)
+        pid = self.rest.get(self.url(122, "status", "current"))["pid"]
+        for part in ("qemu-vdagent", "org.spice-space.webdav.0", "streaming-video=all"):
+            self.assertIn(part, self.env.run("cat", f"/proc/{pid}/cmdline").stdout)
+        self.power(122, "stop")
+        self.rest.put(self.url(122), delete="vga,spice_enhancements", net0="virtio,bridge=vmbr0")
+        # These two need a newer QEMU than that of Debian 12.
+        self.start_fails(122, "guest-phys-bits", cpu="kvm64,guest-phys-bits=39")
+        self.start_fails(122, "host_tunnel", net1="virtio,host-tunnel=1")
+        start = self.url(122, "status", "start")
+        with self.assertRaisesRegex(TaskError, "net5 is not a virtio interface"):
+            self.rest.wait(self.rest.post(start, **{"nets-host-mtu": "net5=1400"}))
+        self.rest.wait(self.rest.post(start, **{"nets-host-mtu": "net0=1400"}))
+        self.assertIn("host_mtu = 1400", self.monitor(122, "info qtree"))
+        self.rest.wait(self.rest.post(self.url(122, "status", "suspend"), todisk=1, statestorage="local"))
+        config = self.rest.get(self.url(122))
+        self.assertEqual(config["running-nets-host-mtu"], "net0=1400")
+        self.assertNotIn("mtu", config["net0"])
+        self.refused(400, "stateuri", self.rest.post, start, stateuri="tcp")
+        self.rest.wait(self.rest.post(start, stateuri=config["vmstate"]))
+        self.assertNotIn("running-nets-host-mtu", self.rest.get(self.url(122)))
+
+    def test_an_arm_guest_starts_or_names_the_missing_package(self) -> None:
+        self.create(123, arch="aarch64", memory=128, freeze=1, scsi0="local:0.001", efidisk0="local:1", net0="virtio")
+        self.assertIn("size=64M", self.rest.get(self.url(123))["efidisk0"])
+        if os.path.exists("/usr/bin/qemu-system-aarch64") and os.path.exists("/usr/share/AAVMF"):
+            self.start(123)
+            self.assertIn("cortex-a57-arm-cpu", self.monitor(123, "info qom-tree"))
+        else:
+            self.start_fails(123, "needs the Debian package qemu-(system-arm|efi-aarch64)", name="arm")
+
+    def test_users_set_locks(self) -> None:
+        self.create(124, lock="backup")
+        self.refused(500, "VM is locked (backup)", self.rest.put, self.url(124), memory=64)
+        self.rest.put(self.url(124), delete="lock", skiplock=1)
+        self.refused(400, "only tasks set", self.rest.put, self.url(124), lock="create")
+        self.refused(403, "Sys.Modify", self.user("locker", ("/vms", "PVEVMAdmin")).put, self.url(124), lock="backup")
+        for call, lock in ((self.rest.put, "clone"), (self.rest.post, "backup")):
+            if upid := call(self.url(124), lock=lock):
+                self.rest.wait(upid)
+            self.refused(500, f"VM is locked ({lock})", self.rest.post, self.url(124, "status", "start"))
+            self.rest.put(self.url(124), delete="lock", skiplock=1)
+
     def test_emulated_devices_and_a_custom_cpu(self) -> None:
         models = "/cluster/qemu/custom-cpu-models"
         self.rest.post(models, cputype="custom-mine", flags="+aes", level=13, **{"reported-model": "Nehalem"})
@@ -316,13 +382,14 @@ class Devices(unittest.TestCase):
         self.refused(400, "without KVM", self.rest.put, self.url(GUEST), vcpus=1)
         self.assertEqual(set(self.pending(GUEST)), {"memory", "vcpus"})
         self.rest.put(self.url(GUEST), revert="memory,vcpus")
-
-        def shrink() -> bool:  # a slow guest needs a second request
-            self.rest.put(self.url(GUEST), memory=256)
-            return True
-        wait_for_api("the memory to shrink", 60, shrink)
+        self.power(GUEST, "suspend")
+        try:
+            self.refused(400, "has not released", self.rest.put, self.url(GUEST), memory=256)
+        finally:
+            self.power(GUEST, "resume")
+        wait_for_api("the memory to shrink", 120, lambda: not self.pending(GUEST))
+        self.assertEqual(str(self.rest.get(self.url(GUEST))["memory"]), "256")
         self.assertNotIn("dimm", self.monitor(GUEST, "info memory-devices"))
-        self.assertEqual(self.pending(GUEST), {})
 
     def test_cloud_init(self) -> None:
         def on_drive(name: str) -> str:

@@ -124,11 +124,18 @@ class Settings(Power):
         self.assertEqual((config["cipassword"], config["cores"]), (MASK, 2))
         self.assertEqual({row["key"]: row["value"] for row in self.node.api("get", self.node.guest(7411, "/pending"))}, config)
 
+    def test_a_stop_releases_the_volumes_unless_they_stay_active(self) -> None:
+        for vmid in (7420, 7421):
+            self.create(vmid, scsi0="local:0.001")
+            self.command(vmid, "start")
+        self.node.kill("storage-agent")  # a directory storage needs no release, so only a failed call is visible
+        self.addCleanup(self.node.start, "storage-agent")
+        self.assertIn("cannot release 'local:7420/", self.node.task_log(self.command(7420, "stop")))
+        self.assertNotIn("release", self.node.task_log(self.command(7421, "stop", keepActive=1)))
+
     def test_parameters_without_effect_are_reported(self) -> None:
         self.create(7412)
         self.assertIn("autostart has no effect", self.atoll("api", "set", self.node.guest(7412, "/config"), "--autostart", "1"))
-        self.assertIn("keepActive has no effect",
-                      self.atoll("api", "create", self.node.guest(7412, "/status/stop"), "--keepActive", "1"))
         self.assert_task_end("invalid force-cpu", self.post(7412, "start", force__cpu="max,nonsense=1"))
 
     def test_nocheck_resumes_a_locked_guest(self) -> None:

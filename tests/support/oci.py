@@ -24,8 +24,9 @@ def tar_bytes(files: Files) -> bytes:
     return out.getvalue()
 
 
-def image_config(settings: dict[str, Any], architecture: str) -> bytes:
-    return json.dumps({"os": "linux", "architecture": architecture, "config": settings}).encode()
+def image_config(settings: dict[str, Any], architecture: str, layers: list[Files]) -> bytes:
+    rootfs = {"diff_ids": ["sha256:" + hashlib.sha256(tar_bytes(layer)).hexdigest() for layer in layers]}
+    return json.dumps({"os": "linux", "architecture": architecture, "config": settings, "rootfs": rootfs}).encode()
 
 
 def oci_archive(layers: list[Files], settings: dict[str, Any], architecture: str = "amd64") -> bytes:
@@ -37,7 +38,7 @@ def oci_archive(layers: list[Files], settings: dict[str, Any], architecture: str
         members["blobs/sha256/" + digest] = content
         return {"digest": "sha256:" + digest, "size": len(content)}
 
-    manifest = add(json.dumps({"config": add(image_config(settings, architecture)),
+    manifest = add(json.dumps({"config": add(image_config(settings, architecture, layers)),
                                "layers": [add(gzip.compress(tar_bytes(layer), 1)) for layer in layers]}).encode())
     index = add(json.dumps({"manifests": [
         {**add(b"{}"), "platform": {"os": "unknown", "architecture": "unknown"}},
@@ -50,4 +51,4 @@ def docker_archive(layers: list[Files], settings: dict[str, Any]) -> bytes:
     """Returns an archive as older versions of `docker save` write it."""
     members: Files = {f"{number:064x}/layer.tar": tar_bytes(layer) for number, layer in enumerate(layers)}
     manifest = json.dumps([{"Config": "config.json", "Layers": list(members)}]).encode()
-    return tar_bytes({**members, "config.json": image_config(settings, "amd64"), "manifest.json": manifest})
+    return tar_bytes({**members, "config.json": image_config(settings, "amd64", layers), "manifest.json": manifest})

@@ -8,6 +8,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/store/v1/status.msg.h"
+#include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
 #include "ct/task.h"
@@ -82,12 +83,67 @@ static void publish_state(const struct compute_ct_module *module, uint32_t vmid)
     atl_bus_publish(module->compute->bus, topic, NULL);
 }
 
+/* These tasks run the hook script themselves, or leave it out on purpose. */
+static bool stops_container(const char *type)
+{
+    static const char *const types[] = {"vzstop",    "vzshutdown", "vzreboot",  "vzdestroy",
+                                        "vzmigrate", "vzremote",   "vzrollback"};
+    for (size_t i = 0; i < ATL_COUNT(types); i++)
+        if (strcmp(types[i], type) == 0)
+            return true;
+    return false;
+}
+
+/* An active task may still need the volumes, so the end of each task tries again. */
+static void release_volumes(struct compute_ct_module *module, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_ct_doc doc;
+    size_t count = 0;
+    if (compute_ct_find_guest(module, vmid) != NULL || compute_ct_is_preparing(module, vmid) ||
+        compute_guest_has_active_task(module->compute, vmid) ||
+        compute_ct_load_doc(module, vmid, &arena, &doc, NULL) != ATL_OK || compute_ct_doc_lock(&doc) != NULL)
+        return;
+    char *const *volumes = compute_ct_doc_volumes(&doc, &count);
+    for (size_t i = 0; i < count; i++)
+        if (compute_ct_volume_kind(volumes[i]) == COMPUTE_CT_VOLUME_EXISTING &&
+            compute_ct_volume_owned(volumes[i], vmid))
+            compute_guest_release_volume(module->compute, volumes[i]);
+}
+
+/* Runs the hook script of a container that has powered itself off. */
+static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_ct_doc doc;
+    struct atl_error error = {0};
+    size_t count = 0;
+    if (compute_ct_load_doc(module, vmid, &arena, &doc, NULL) != ATL_OK ||
+        doc.now->config->hookscript == NULL || compute_ct_doc_lock(&doc) != NULL)
+        return;
+    const struct atl_task_info *tasks = compute_guest_active_tasks(module->compute, vmid, &arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (stops_container(tasks[i].parts.type))
+            return;
+    const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, vmid, &arena);
+    spec->hookscript = doc.now->config->hookscript;
+    if (compute_task_begin_internal(module->compute, "vzstopped", id, &spec->base, NULL, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "clean-up-failed", "cannot run the hook script of container %s: %s", id,
+                error.text);
+}
+
 static void mark_stopped(struct compute_ct_guest *guest)
 {
     struct compute_ct_module *module = guest->module;
     uint32_t vmid = guest->vmid;
+    bool stopped_by_task = guest->stopped_by_task;
     remove_guest(guest);
     log_guest("guest-stopped", vmid, "stopped");
+    if (module->compute->tasks != NULL && !stopped_by_task)
+        follow_up_stop(module, vmid);
+    if (module->compute->tasks != NULL)
+        release_volumes(module, vmid);
     publish_state(module, vmid);
     compute_push_soon(module->compute->push);
 }
@@ -395,10 +451,16 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     bool is_ours = strncmp(info->parts.type, "vz", 2) == 0 || strcmp(info->parts.type, "move_volume") == 0;
     if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
         return;
-    (void)compute_ct_refresh_guest(module, (uint32_t)vmid); /* NULL: it does not run */
+    struct compute_ct_guest *guest = compute_ct_find_guest(module, (uint32_t)vmid);
+    if (guest != NULL) /* the agent may learn of the task's end before the monitor's exit */
+        guest->stopped_by_task = stops_container(info->parts.type);
+    guest = compute_ct_refresh_guest(module, (uint32_t)vmid);
+    if (guest != NULL)
+        guest->stopped_by_task = false;
     compute_cleanup_task_ended(module->cleanup, info);
     compute_ct_move_changed(module, info, (uint32_t)vmid);
     compute_ct_volumes_changed(module, info, (uint32_t)vmid);
+    release_volumes(module, (uint32_t)vmid);
     compute_push_soon(module->compute->push);
 }
 

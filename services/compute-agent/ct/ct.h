@@ -17,7 +17,8 @@ struct compute_ct_guest {
     int monitor_fd; /* pidfd, readable when the container has stopped; -1: no process */
     struct atl_watch *watch;
     struct compute_ct_module *module;
-    uint64_t cpu_ns; /* at the last sample */
+    bool stopped_by_task; /* a task has run the hook script */
+    uint64_t cpu_ns;      /* at the last sample */
     atl_ns sampled_at;
     double cpu_cores; /* used between the last two samples, in cores */
 };
@@ -82,6 +83,10 @@ Atoll__Lxc__V1__TaskSpec *compute_ct_task_spec_new(const struct compute_ct_modul
 /* Starts a task and answers the request with its UPID. */
 void compute_ct_start_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
                            const Atoll__Lxc__V1__TaskSpec *spec);
+
+/* Runs a task without parameters, and calls `then` if it succeeds. Otherwise the request fails. */
+void compute_ct_run_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
+                         uint32_t vmid, void (*then)(void *user), void *user);
 
 /* Adds a warning to the answer for each setting that has no effect. config may be NULL. */
 void compute_ct_warn(struct atl_request *request, const Atoll__Lxc__V1__Config *config);

@@ -69,8 +69,8 @@ static const char *find_host_setting(const Atoll__Lxc__V1__Config *config, bool 
 {
     const Atoll__Lxc__V1__Features *features = config->features;
     *ret_field = "features";
-    if (features != NULL &&
-        (features->force_rw_sys || features->fuse || features->keyctl || features->mount != NULL))
+    if (features != NULL && (features->force_rw_sys || features->fuse || features->keyctl ||
+                             features->mknod || features->mount != NULL))
         return "features except nesting";
     if (features != NULL && features->nesting && !unprivileged)
         return "nesting in a privileged container";

@@ -29,6 +29,7 @@ struct create_op { /* lives in the request's arena */
     char *template_path;
     const char *stores[STORES_MAX];
     size_t store_count;
+    bool destroys; /* `force`: the old container goes when all checks have passed */
 };
 
 static const char *const audit_store[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -70,12 +71,24 @@ static void reserve_and_start(struct create_op *create_op)
 
 /* --- checks by the storage-agent --- */
 
+static void query_storages(struct create_op *create_op);
+
+static void on_destroyed(void *user)
+{
+    struct create_op *create_op = user;
+    create_op->destroys = false;
+    query_storages(create_op); /* lists the volumes that are left */
+}
+
 static void finish_call(struct create_op *create_op)
 {
     if (--create_op->waiting > 0)
         return;
     if (create_op->error.code != ATL_OK)
         fail_request(create_op);
+    else if (create_op->destroys)
+        compute_ct_run_task(create_op->module, create_op->request, "vzdestroy", create_op->create.vmid,
+                            on_destroyed, create_op);
     else
         reserve_and_start(create_op);
 }
@@ -223,13 +236,35 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
     return ATL_OK;
 }
 
-static enum atl_code check_id_free(const struct create_op *create_op, struct atl_error *err)
+/* The destroy task refuses a container that runs, or is locked or protected. */
+static enum atl_code check_overwrite(struct create_op *create_op, struct atl_error *err)
+{
+    static const char *const allocate[] = {"VM.Allocate", NULL};
+    struct compute_agent *compute = create_op->module->compute;
+    const Atoll__Lxc__V1__Config *config = create_op->create.config;
+    uint32_t vmid = create_op->create.vmid;
+    bool is_managed = false;
+    for (size_t i = 0; config != NULL && i < config->n_mp; i++) {
+        const char *volume = config->mp[i]->value->volume;
+        if (compute_ct_volume_kind(volume) == COMPUTE_CT_VOLUME_EXISTING &&
+            compute_ct_volume_owned(volume, vmid))
+            return atl_fail(err, ATL_E_INVALID, "force", "'%s' would be removed with the old container",
+                            volume);
+    }
+    create_op->destroys = true;
+    enum atl_code code = atl_authorizer_require(
+        compute->authorizer, atl_request_principal(create_op->request),
+        atl_arena_format(atl_request_arena(create_op->request), "/vms/%" PRIu32, vmid), allocate, err);
+    return code == ATL_OK ? compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err)
+                          : code;
+}
+
+static enum atl_code check_id_free(struct create_op *create_op, struct atl_error *err)
 {
     const struct compute_agent *compute = create_op->module->compute;
     uint32_t vmid = create_op->create.vmid;
     if (compute_guest_file(compute, &compute_ct_kind, vmid) != NULL && create_op->create.force)
-        return atl_fail(err, ATL_E_UNIMPLEMENTED, "force",
-                        "a container cannot be overwritten; remove it first");
+        return check_overwrite(create_op, err);
     if (compute_guest_file(compute, &compute_ct_kind, vmid) != NULL)
         return compute_guest_fail_exists(&compute_ct_kind, compute->options.node, vmid, "vmid", err);
     if (compute_guest_file(compute, &compute_vm_kind, vmid) != NULL)

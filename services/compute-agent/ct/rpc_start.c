@@ -124,7 +124,7 @@ static void find_volume(struct compute_ct_start_op *start_op, const struct compu
     const struct atl_call_options options = {
         .deadline = start_op->request != NULL ? atl_request_remaining(start_op->request) : 0};
     start_op->waiting++;
-    (void)atl_bus_call(start_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &request.base,
+    (void)atl_bus_call(start_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Prepare, &request.base,
                        &options, on_volume_reply, find_op);
 }
 

@@ -8,6 +8,7 @@
 #include "ct/ct.h"
 #include "guest/index.h"
 #include "io/log.h"
+#include "node/rpc_tasks.h"
 
 static const struct operation {
     const char *type;
@@ -45,7 +46,36 @@ struct compute_ct_wait {
     struct compute_ct_wait *next;
     struct atl_request *request;
     char upid[ATL_UPID_MAX];
+    void (*then)(void *user);
+    void *user;
 };
+
+static void reply_nothing(void *request)
+{
+    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    atl_request_reply(request, &reply.base);
+}
+
+void compute_ct_run_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
+                         uint32_t vmid, void (*then)(void *user), void *user)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_error error = {0};
+    ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
+    *wait = (struct compute_ct_wait){.next = module->waits, .request = request, .then = then, .user = user};
+    uint8_t id[ATL_REQUEST_ID_SIZE];
+    memcpy(id, atl_request_id(request), sizeof id);
+    id[0] ^= 1; /* `then` may start another task under the request's own id */
+    const struct atl_task_start start = {.type = type,
+                                         .id = atl_arena_format(arena, "%" PRIu32, vmid),
+                                         .user = compute_task_owner(request),
+                                         .spec = &compute_ct_task_spec_new(module, vmid, arena)->base,
+                                         .request_id = id};
+    if (atl_task_start(module->compute->tasks, &start, wait->upid, &error) == ATL_OK)
+        module->waits = ATL_STEAL(wait);
+    else
+        atl_request_fail(request, &error, NULL);
+}
 
 static void rpc_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
@@ -54,19 +84,12 @@ static void rpc_template(struct atl_request *request, const ProtobufCMessage *in
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_error error = {0};
     struct compute_ct_doc doc;
-    ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (compute_ct_load_doc(module, in->vmid, arena, &doc, &error) != ATL_OK ||
-        compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK ||
-        compute_task_begin(
-            module->compute, request, "vztemplate", atl_arena_format(arena, "%" PRIu32, in->vmid),
-            &compute_ct_task_spec_new(module, in->vmid, arena)->base, wait->upid, &error) != ATL_OK) {
+        compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
-        return;
-    }
-    wait->request = request;
-    wait->next = module->waits;
-    module->waits = ATL_STEAL(wait);
+    else
+        compute_ct_run_task(module, request, "vztemplate", in->vmid, reply_nothing, request);
 }
 
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)
@@ -78,10 +101,9 @@ static void answer_waiting_request(struct compute_ct_module *module, const struc
     if (wait == NULL)
         return;
     *link = wait->next;
-    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
     struct atl_error error = {0};
     if (compute_task_succeeded(info)) {
-        atl_request_reply(wait->request, &reply.base);
+        wait->then(wait->user);
         return;
     }
     (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", info->exit);

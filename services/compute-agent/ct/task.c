@@ -139,7 +139,7 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
     request.volid = atl_arena_strdup(&worker->arena, mount->volume);
     const ProtobufCMessage *output = NULL;
     const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Path, .input = &request.base, .to_the_end = worker->to_the_end};
+        .rpc = &atl_rpc_storage_v1_Volumes_Prepare, .input = &request.base, .to_the_end = worker->to_the_end};
     enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
     if (code != ATL_OK)
         return code;

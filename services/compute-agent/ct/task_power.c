@@ -51,6 +51,17 @@ static enum atl_code task_stop(struct atl_task *task, const uint8_t *spec, size_
     return compute_ct_stop_guest(&worker, worker.spec->hookscript, err);
 }
 
+/* Follows a stop that no task has caused. */
+static enum atl_code task_stopped(struct atl_task *task, const uint8_t *spec, size_t size,
+                                  struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
+    if (code != ATL_OK || compute_ct_task_is_running(&worker, worker.vmid))
+        return code;
+    return compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err);
+}
+
 static bool is_task_stopped(void *user)
 {
     const struct compute_ct_task *worker = user;
@@ -146,6 +157,7 @@ static enum atl_code task_resume(struct atl_task *task, const uint8_t *spec, siz
 const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzstart", task_start},
     {"vzstop", task_stop},
+    {"vzstopped", task_stopped},
     {"vzshutdown", task_shutdown},
     {"vzreboot", task_reboot},
     {"vzsuspend", task_suspend},

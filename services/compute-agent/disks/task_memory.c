@@ -154,6 +154,7 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
         return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", volid, strerror(errno));
     atl_task_log(worker->task, "saving the memory to '%s'", volid);
     settings->state->vmstate = atl_arena_strdup(&worker->arena, volid);
+    settings->state->running_nets_host_mtu = compute_domain_net_mtus(xml, &worker->arena);
     settings->vmstate_digest = atl_arena_alloc(&worker->arena, ATL_DIGEST_SIZE);
     atl_digest(plain, strlen(plain), settings->vmstate_digest);
     return write_stream(worker, fd, err);
@@ -222,6 +223,7 @@ static enum atl_code settle_hibernation(struct compute_vm_task *worker, struct a
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
     compute_vm_release_devices(worker);
+    compute_vm_release_volumes(worker);
     pb_qemu_state_copy_lock(worker->file.main->state, &worker->arena, "suspended");
     return ATL_OK;
 }
@@ -244,7 +246,7 @@ enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct a
     const char *volid = settings->state->vmstate;
     if (volid != NULL && !compute_guest_free_volumes(&worker->guest, &volid, 1))
         return atl_fail(err, ATL_E_IO, NULL, "cannot remove the saved memory '%s'", volid);
-    settings->state->vmstate = settings->vmstate_digest = NULL;
+    settings->state->vmstate = settings->state->running_nets_host_mtu = settings->vmstate_digest = NULL;
     if (compute_guest_lock_is(settings->state->lock, "suspended"))
         settings->state->lock = NULL;
     return compute_vm_write_config(worker, err);

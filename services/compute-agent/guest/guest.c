@@ -1,6 +1,9 @@
 /* A guest as the agent's methods see it: its cached configuration file and its tasks. */
 #include "guest/guest.h"
 
+#include "atoll/storage/v1/volume.msg.h"
+#include "io/log.h"
+
 const struct atl_file *compute_guest_require_file(const struct compute_agent *compute,
                                                   const struct compute_guest_kind *kind, uint32_t vmid,
                                                   struct atl_error *err)
@@ -53,4 +56,20 @@ enum atl_code compute_guest_check_lock_stale(const struct compute_agent *compute
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "cannot unlock %s %" PRIu32 " while task %s is running",
                     kind->label, vmid, tasks[0].upid);
+}
+
+static void on_released(const struct atl_reply *reply, void *user)
+{
+    (void)user;
+    if (reply->code != ATL_OK)
+        atl_log(ATL_INFO, "volume-left", "cannot release a volume: %s", reply->error.text);
+}
+
+void compute_guest_release_volume(const struct compute_agent *compute, const char *volid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    pb_storage_path_request_copy_volid(&request, &arena, volid);
+    (void)atl_bus_call(compute->bus, &atl_rpc_storage_v1_Volumes_Release, &request.base,
+                       &(const struct atl_call_options){0}, on_released, NULL);
 }

@@ -18,6 +18,9 @@ const struct atl_task_info *compute_guest_active_tasks(const struct compute_agen
                                                        struct atl_arena *arena, size_t *ret_count);
 bool compute_guest_has_active_task(const struct compute_agent *compute, uint32_t vmid);
 
+/* Releases a volume of a guest that has stopped, without waiting for the storage-agent. */
+void compute_guest_release_volume(const struct compute_agent *compute, const char *volid);
+
 /*
  * Checks that a user may remove the `lock` setting: it is stale only if the guest has no active task.
  * Clean-up and migration recovery are tasks too. Errors: ATL_E_STATE.

@@ -102,6 +102,43 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
     return code;
 }
 
+enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
+                                      const struct compute_volume_copy *copy, struct atl_error *err)
+{
+    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    pb_storage_import_wait_request_copy_job(&request, guest->arena, copy->job);
+    pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
+    for (bool done = false; !done;) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        const ProtobufCMessage *output = NULL;
+        enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base,
+                                           0, &arena, &output, err);
+        if (code != ATL_OK)
+            return code;
+        const Atoll__Storage__V1__ImportWaitReply *reply = (const void *)output;
+        if (strcmp(reply->state, "failed") == 0)
+            return atl_fail(err, ATL_E_IO, copy->name, "%s: %s", copy->name,
+                            reply->error != NULL ? reply->error : "the copy failed");
+        done = strcmp(reply->state, "done") == 0;
+        double percent = done ? 100 : reply->done_percent;
+        atl_task_progress(guest->task, copy->progress_from + copy->progress_span * percent / 100,
+                          "%s: %.0f%% copied", copy->name, percent);
+    }
+    atl_task_log(guest->task, "%s: copied", copy->name);
+    return ATL_OK;
+}
+
+void compute_guest_cancel_copy(struct compute_guest_task *guest, const char *job)
+{
+    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    const ProtobufCMessage *output = NULL;
+    struct atl_error error = {0};
+    pb_storage_import_cancel_request_copy_job(&request, guest->arena, job);
+    if (call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ImportCancel, &request.base, &output, &error) !=
+        ATL_OK)
+        atl_task_log(guest->task, "cannot cancel a volume copy: %s", error.text);
+}
+
 enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest, struct atl_error *err)
 {
     Atoll__Storage__V1__StopImportsRequest request = pb_storage_stop_imports_request();

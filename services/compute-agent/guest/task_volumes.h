@@ -29,6 +29,19 @@ ATL_MUST_CHECK enum atl_code compute_guest_call_volume(struct compute_guest_task
                                                        const Atoll__Storage__V1__VolumeInfo **ret_info,
                                                        struct atl_error *err);
 
+/* A copy job of the local storage-agent, and its part of the task's progress. */
+struct compute_volume_copy {
+    const char *job;
+    const char *name; /* of the drive */
+    double progress_from, progress_span;
+};
+/* Waits until the job has succeeded. Does not cancel it. Errors: ATL_E_IO it failed; ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
+                                                     const struct compute_volume_copy *copy,
+                                                     struct atl_error *err);
+/* Also works in a stopped task. A failure is only logged. */
+void compute_guest_cancel_copy(struct compute_guest_task *guest, const char *job);
+
 /* Cancels the storage jobs that a killed worker started for this guest, and waits until they have ended. */
 ATL_MUST_CHECK enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest,
                                                             struct atl_error *err);

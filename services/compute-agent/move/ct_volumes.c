@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/task_volumes.h"
 #include "move/crash.h"
 #include "move/task_ct.h"
 
@@ -110,50 +111,14 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
     return code;
 }
 
-static void report_progress(struct compute_ct_move_op *move_op, const struct compute_ct_move *move,
-                            double percent)
-{
-    double done = (double)move_op->done_bytes + (double)move->used_bytes * percent / 100;
-    double total = (double)move_op->total_bytes;
-    atl_task_progress(move_op->worker->task, total > 0 ? 0.1 + 0.8 * done / total : 0.9, "%s: %.0f %%",
-                      move->name, percent);
-}
-
 /* Waits until the job of the local storage-agent has ended. */
 static enum atl_code wait_sent(struct compute_ct_move_op *move_op, const struct compute_ct_move *move,
-                               char *job, struct atl_error *err)
+                               const char *job, struct atl_error *err)
 {
-    struct compute_ct_task *worker = move_op->worker;
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
-    request.job = job;
-    pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
-    for (;;) {
-        const ProtobufCMessage *output = NULL;
-        enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_ImportWait,
-                                           &request.base, 0, &worker->arena, &output, err);
-        if (code != ATL_OK)
-            return code;
-        const Atoll__Storage__V1__ImportWaitReply *reply =
-            (const Atoll__Storage__V1__ImportWaitReply *)output;
-        if (strcmp(reply->state, "failed") == 0)
-            return atl_fail(err, ATL_E_IO, NULL, "%s: %s", move->name,
-                            reply->error != NULL ? reply->error : "the copy failed");
-        report_progress(move_op, move, reply->done_percent);
-        if (strcmp(reply->state, "done") == 0)
-            return ATL_OK;
-    }
-}
-
-static void cancel_local_job(struct compute_ct_move_op *move_op, char *job)
-{
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
-    const ProtobufCMessage *output = NULL;
-    struct atl_error error = {0};
-    request.job = job;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_ImportCancel, .input = &request.base, .to_the_end = true};
-    if (atl_task_call_at(move_op->worker->task, &call, &move_op->worker->arena, &output, &error) != ATL_OK)
-        atl_task_log(move_op->worker->task, "cannot cancel a volume copy: %s", error.text);
+    double per_byte = move_op->total_bytes > 0 ? 0.8 / (double)move_op->total_bytes : 0;
+    const struct compute_volume_copy copy = {job, move->name, 0.1 + per_byte * (double)move_op->done_bytes,
+                                             per_byte * (double)move->used_bytes};
+    return compute_guest_wait_copy(&move_op->worker->guest, &copy, err);
 }
 
 static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
@@ -186,7 +151,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_SENDING);
     code = wait_sent(move_op, move, job, err);
     if (code != ATL_OK) {
-        cancel_local_job(move_op, job);
+        compute_guest_cancel_copy(&move_op->worker->guest, job);
         return code;
     }
     move->to_volid = receiver->volid;

@@ -84,8 +84,6 @@ typedef enum atl_code compute_move_action_fn(struct compute_vm_task *worker, str
 
 /* On the source: cancel the migration and the mirror jobs. The second also resumes the guest. */
 compute_move_action_fn compute_move_cancel, compute_move_cancel_and_resume;
-/* Kills the guest's QEMU process on this node, if it exists. */
-compute_move_action_fn compute_move_kill_qemu;
 /* On the target: resumes the guest and announces its MAC addresses. */
 compute_move_action_fn compute_move_resume_target;
 
@@ -133,7 +131,6 @@ ATL_MUST_CHECK enum atl_code compute_move_jobs_done(struct compute_vm_task *work
                                                     const struct compute_move_jobs *jobs,
                                                     struct atl_error *err);
 void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compute_move_jobs *jobs);
-void compute_move_job_cancel(struct compute_vm_task *worker, const char *id);
 
 /* --- host information --- */
 

@@ -254,16 +254,6 @@ enum atl_code compute_move_cancel_and_resume(struct compute_vm_task *worker, str
     return code == ATL_OK && worker->driver->qmp != NULL ? resume_source(worker, err) : code;
 }
 
-enum atl_code compute_move_kill_qemu(struct compute_vm_task *worker, struct atl_error *err)
-{
-    enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state == COMPUTE_STOPPED)
-        return code;
-    code = worker->driver->abandon(worker->hypervisor, worker->spec->vmid, err);
-    return code == ATL_E_ABSENT ? ATL_OK : code; /* it has already exited */
-}
-
 enum atl_code compute_move_resume_target(struct compute_vm_task *worker, struct atl_error *err)
 {
     enum atl_code code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);

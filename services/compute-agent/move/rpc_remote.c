@@ -5,6 +5,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/remote.msg.h"
 #include "atoll/qemu/v1/remote.msg.h"
+#include "atoll/qemu/v1/work.msg.h"
 #include "atoll/remote/v1/remote.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/move/vm.h"
@@ -75,10 +76,8 @@ static void answer_send_vm(struct atl_request *request, const ProtobufCMessage *
     struct atl_error error = {0};
     enum atl_code code =
         check_outgoing(qemu->compute, request, &compute_vm_kind, in->vmid, in->target, &error);
-    if (code == ATL_OK && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
-        code = atl_fail(
-            &error, in->online ? ATL_E_UNIMPLEMENTED : ATL_E_STATE, "online",
-            "live migration to another cluster is not implemented; shut VM %" PRIu32 " down first", in->vmid);
+    if (code == ATL_OK && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED && !in->online)
+        code = atl_fail(&error, ATL_E_STATE, "online", "can't migrate running VM without --online");
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
@@ -88,6 +87,12 @@ static void answer_send_vm(struct atl_request *request, const ProtobufCMessage *
     spec->outgoing->target = in->target;
     pb_remote_outgoing_set_limit_kib_s(spec->outgoing,
                                        limit_kib_s(qemu->compute, in->has_bwlimit, in->bwlimit));
+    spec->move = pb_qemu_move_new(arena);
+    spec->move->peer = in->target->endpoint->host;
+    spec->move->storages = in->target->storage;
+    pb_qemu_move_set_online(spec->move, in->online);
+    pb_qemu_move_set_with_local_disks(spec->move, true);
+    pb_qemu_move_set_limit_kib_s(spec->move, spec->outgoing->limit_kib_s);
     compute_task_reply(qemu->compute, request, "qmremote", atl_arena_format(arena, "%" PRIu32, in->vmid),
                        &spec->base);
 }
@@ -143,6 +148,11 @@ static enum atl_code check_incoming(const struct incoming_op *op, struct atl_err
     enum atl_code code = compute_remote_read(op->create.kind, op->in.config, arena, &guest, err);
     if (code != ATL_OK)
         return code;
+    if (op->in.online && op->create.kind != &compute_vm_kind)
+        return atl_fail(err, ATL_E_INVALID, "online", "a container cannot move while it runs");
+    if (op->in.online && op->is_fake)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, "online",
+                        "the driver 'fake' cannot receive a running guest");
     if (guest.volume_count != op->in.n_volume)
         return atl_fail(err, ATL_E_INVALID, "volume",
                         "the configuration names %zu volumes, but %zu are given", guest.volume_count,
@@ -204,6 +214,9 @@ static void receive_vm(struct atl_request *request, const ProtobufCMessage *inpu
                                .keep = &spec->keep,
                                .keep_count = &spec->n_keep};
     spec->incoming = &op->in;
+    spec->move = pb_qemu_move_new(arena);
+    pb_qemu_move_set_peer(spec->move, "");
+    pb_qemu_move_set_address(spec->move, in->ipv6 ? "::" : "0.0.0.0");
     begin_incoming(op);
 }
 

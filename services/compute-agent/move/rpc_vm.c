@@ -94,6 +94,8 @@ static enum atl_code check_migrate(struct compute_vm_module *qemu, struct atl_re
         return code;
     if (running && !(in->has_online && in->online))
         return atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
+    if (in->migration_type != NULL && strcmp(in->migration_type, "insecure") == 0)
+        atl_request_warn(request, "migration_type=insecure works like secure: the data is always encrypted");
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     (*ret_spec)->move = build_move(qemu, in, arena);
     return code;
@@ -387,7 +389,7 @@ void compute_vm_migration_serve(struct compute_vm_module *qemu)
 
 static bool is_move(const char *type)
 {
-    return strcmp(type, "qmigrate") == 0 || strcmp(type, "qmreceive") == 0;
+    return strcmp(type, "qmigrate") == 0 || strcmp(type, "qmreceive") == 0 || strcmp(type, "qmremote") == 0;
 }
 
 static bool is_interrupted(const struct atl_task_info *info)
@@ -465,4 +467,5 @@ void compute_vm_move_sweep(struct compute_vm_module *qemu)
 {
     sweep_type(qemu, "qmigrate");
     sweep_type(qemu, "qmreceive");
+    sweep_type(qemu, "qmremote");
 }

@@ -1,15 +1,19 @@
 /*
- * Moving a guest to another cluster: the worker on the source. The guest is stopped and locked before the
- * target learns of it. The worker unlocks it only if it knows that the target will never have the guest.
+ * Moving a guest to another cluster: the worker on the source. The guest is locked before the
+ * target learns of it. The worker unlocks it, and continues a running VM, only if it knows that the target
+ * will never have the guest.
  */
 #include <json-c/json.h>
 #include <string.h>
 #include <time.h>
 
+#include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/remote/v1/remote.pb-c.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "ct/task.h"
+#include "move/crash.h"
 #include "move/remote.h"
+#include "move/task_vm_source.h"
 #include "pure/storage_map.h"
 #include "pure/volid.h"
 #include "rest/peer.h"
@@ -26,9 +30,10 @@ struct source {
     struct compute_remote_guest guest;
     struct atl_peer *peer;
     uint32_t target_vmid;
-    const char *path;      /* of `incoming` on the target */
-    const char *upid;      /* the target's task; NULL: unknown */
-    bool may_arrive;       /* the target may have everything that it needs */
+    const char *path; /* of `incoming` on the target */
+    const char *upid; /* the target's task; NULL: unknown */
+    bool may_arrive;  /* the target may have everything that it needs */
+    bool is_live;
     const char **storages; /* the target storage of each volume */
     const char **volumes;  /* the parameter `volume` for each */
 };
@@ -137,10 +142,12 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
         atl_peer_param(source->peer, "volume", source->volumes[i]);
     atl_peer_param(source->peer, "ipv6", strchr(atl_peer_address(source->peer), ':') != NULL ? "1" : "0");
     atl_peer_param(source->peer, "start", start ? "1" : "0");
+    if (source->is_live)
+        atl_peer_param(source->peer, "online", "1");
     struct json_object *data = NULL;
     code = atl_peer_post(source->peer, source->path, &data, err);
     /* Without volumes, this request alone creates the guest, even if its answer is lost. */
-    source->may_arrive = source->guest.volume_count == 0 && code != ATL_E_STATE;
+    source->may_arrive = !source->is_live && source->guest.volume_count == 0 && code != ATL_E_STATE;
     if (code != ATL_OK)
         return code;
     source->upid = atl_arena_strdup(arena, json_object_get_string(data));
@@ -220,7 +227,7 @@ static enum atl_code send_volume(struct source *source, size_t index, struct atl
                                     ((const Atoll__Storage__V1__SendReply *)output)->job, err);
 }
 
-/* --- the task --- */
+/* --- a stopped guest --- */
 
 static enum atl_code copy_guest(struct source *source, bool start, struct atl_error *err)
 {
@@ -244,6 +251,21 @@ static enum atl_code remove_guest(struct source *source, struct atl_error *err)
     return compute_guest_delete_file(source->task, err);
 }
 
+static enum atl_code finish_move(struct source *source, struct atl_error *err)
+{
+    atl_task_log(source->task->task, "the target has the guest, with the id %" PRIu32, source->target_vmid);
+    if (source->spec->target->remove)
+        return remove_guest(source, err);
+    atl_task_log(source->task->task, "the guest stays here with the lock 'migrate'");
+    return ATL_OK;
+}
+
+static void warn_unknown_result(struct atl_task *task)
+{
+    atl_task_warn(task,
+                  "the target may have the guest, so it stays locked here; look there before you unlock it");
+}
+
 /* Needs the guest stopped and locked. After a failure, may_arrive tells whether it is still locked. */
 static enum atl_code move_guest(struct source *source, bool start, struct atl_error *err)
 {
@@ -251,42 +273,138 @@ static enum atl_code move_guest(struct source *source, bool start, struct atl_er
     struct atl_error error = {0};
     enum atl_code code = copy_guest(source, start, err);
     if (code != ATL_OK && source->may_arrive)
-        atl_task_warn(
-            task, "the target may have the guest, so it stays locked here; look there before you unlock it");
+        warn_unknown_result(task);
     else if (code != ATL_OK && write_lock(source, NULL, &error) != ATL_OK)
         atl_task_warn(task, "cannot remove the lock 'migrate': %s", error.text);
+    return code == ATL_OK ? finish_move(source, err) : code;
+}
+
+/* --- a running VM --- */
+
+static void add_rename(struct compute_move_source *move, const char *from, const char *to)
+{
+    struct atl_arena *arena = &move->worker.arena;
+    Atoll__Qemu__V1__Rename *rename = pb_qemu_rename_new(arena);
+    pb_qemu_rename_copy_from(rename, arena, from);
+    pb_qemu_rename_copy_to(rename, arena, to);
+    move->renames[move->rename_count++] = rename;
+}
+
+/* The names of the domain and its tap devices contain the guest's id. */
+static void list_renames(const struct source *source, struct compute_move_source *move)
+{
+    const Atoll__Qemu__V1__Config *config = move->worker.file.main->config;
+    struct atl_arena *arena = &move->worker.arena;
+    char from[COMPUTE_DOMAIN_NAME_MAX];
+    char to[COMPUTE_DOMAIN_NAME_MAX];
+    move->renames = atl_arena_array(arena, Atoll__Qemu__V1__Rename *, 2 * config->n_net + 1);
+    compute_domain_name(source->task->vmid, from);
+    compute_domain_name(source->target_vmid, to);
+    add_rename(move, from, to);
+    for (size_t i = 0; i < config->n_net; i++) {
+        const Atoll__Qemu__V1__Net *net = config->net[i]->value;
+        if (net == NULL || net->bridge == NULL)
+            continue;
+        compute_tap_name(source->task->vmid, config->net[i]->index, from);
+        compute_tap_name(source->target_vmid, config->net[i]->index, to);
+        add_rename(move, from, to);
+        add_rename(move, net->bridge, atl_storage_map(source->spec->target->bridge, net->bridge, arena));
+    }
+}
+
+static enum atl_code send_live(struct source *source, struct compute_move_source *move, struct atl_error *err)
+{
+    struct atl_task *task = source->task->task;
+    enum atl_code code = start_target(source, false, err);
+    if (code == ATL_OK)
+        code = wait_for_target(source, 0, &move->offer, err);
     if (code != ATL_OK)
         return code;
-    atl_task_log(task, "the target has the guest, with the id %" PRIu32, source->target_vmid);
-    if (source->spec->target->remove)
-        return remove_guest(source, err);
-    atl_task_log(task, "the guest stays here with the lock 'migrate'");
-    return ATL_OK;
+    (void)atl_copy(move->offer.address, sizeof move->offer.address, atl_peer_address(source->peer));
+    list_renames(source, move);
+    code = compute_move_source_send(move, err);
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at(task, COMPUTE_CRASH_VM_SENT);
+    code = atl_task_write_note(task, "committing", "1\n", err);
+    source->may_arrive = code == ATL_OK;
+    return code == ATL_OK ? compute_move_source_hand_over(move, err) : code;
 }
+
+static enum atl_code move_live(struct source *source, struct compute_move_source *move, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &move->worker;
+    struct atl_stream_offer unused;
+    const struct atl_file checked = worker->guest.file;
+    source->is_live = true;
+    enum atl_code code = compute_move_source_lock(move, err);
+    if (code == ATL_OK && (checked.size != worker->guest.file.size ||
+                           memcmp(checked.bytes, worker->guest.file.bytes, checked.size) != 0))
+        code = atl_fail(err, ATL_E_CONFLICT, NULL,
+                        "the guest's configuration changed during the checks; try again");
+    if (code == ATL_OK)
+        code = send_live(source, move, err);
+    if (code != ATL_OK)
+        compute_move_source_disconnect(move);
+    if (code != ATL_OK && source->may_arrive && wait_for_target(source, SIZE_MAX, &unused, NULL) == ATL_OK)
+        code = ATL_OK;
+    if (code != ATL_OK && source->may_arrive)
+        warn_unknown_result(worker->task);
+    if (code != ATL_OK)
+        return move->locked && !source->may_arrive ? compute_move_source_roll_back(move, code, err) : code;
+    code = compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, err);
+    compute_vm_remove_run_dir(worker);
+    return code == ATL_OK ? finish_move(source, err) : code;
+}
+
+/* Runs after a live move was killed. The target cannot have the guest unless the worker sent "commit". */
+static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const char *upid = worker->spec->upid;
+    atl_task_log(worker->task, "the migration %s was interrupted", upid);
+    if (atl_task_read_note(worker->task, upid, "committing", &worker->arena)[0] != '\0') {
+        warn_unknown_result(worker->task);
+        return ATL_OK;
+    }
+    if (atl_task_read_note(worker->task, upid, "live", &worker->arena)[0] == '\0')
+        return ATL_OK;
+    bool was_running = atl_task_read_note(worker->task, upid, "running", &worker->arena)[0] != '\0';
+    enum atl_code code =
+        was_running ? compute_move_cancel_and_resume(worker, err) : compute_move_cancel(worker, err);
+    return code == ATL_OK ? compute_move_unlock(worker, err) : code;
+}
+
+/* --- the tasks --- */
 
 enum atl_code compute_vm_task_remote(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err)
 {
-    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    COMPUTE_MOVE_SOURCE_AT_EXIT struct compute_move_source move = {0};
+    struct compute_vm_task *worker = &move.worker;
+    enum atl_code code = compute_vm_task_init(worker, task, spec, size, err);
+    if (worker->spec != NULL && worker->spec->upid != NULL)
+        return compute_move_retry(worker, recover_live, COMPUTE_MOVE_FOREVER, err);
     if (code != ATL_OK)
         return code;
-    SOURCE_AT_EXIT struct source source = {.task = &worker.guest, .spec = worker.spec->outgoing};
+    atl_assert(worker->spec != NULL);
+    SOURCE_AT_EXIT struct source source = {.task = &worker->guest, .spec = worker->spec->outgoing};
     enum compute_state state = COMPUTE_STOPPED;
     code = connect_target(&source, err);
     if (code == ATL_OK)
-        code = compute_vm_lock_guest(&worker, err);
+        code = compute_vm_lock_guest(worker, err);
     if (code == ATL_OK)
-        code = worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err);
-    if (code == ATL_OK && state != COMPUTE_STOPPED)
-        code = atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is running; shut it down first",
-                        worker.spec->vmid);
+        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    bool is_live = state != COMPUTE_STOPPED;
+    if (code == ATL_OK && is_live && (worker->spec->move == NULL || !worker->spec->move->online))
+        code = atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
     if (code == ATL_OK)
         code = check_guest(&source, err);
     if (code == ATL_OK)
-        code = write_lock(&source, "migrate", err);
-    compute_guest_release_lock(&worker.guest);
-    return code == ATL_OK ? move_guest(&source, false, err) : code;
+        code = is_live ? atl_task_write_note(task, "live", "1\n", err) : write_lock(&source, "migrate", err);
+    compute_guest_release_lock(&worker->guest);
+    if (code != ATL_OK)
+        return code;
+    return is_live ? move_live(&source, &move, err) : move_guest(&source, false, err);
 }
 
 static void restart_container(struct compute_ct_task *worker)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "guest/task_volumes.h"
 #include "move/move.h"
 #include "move/replica_hooks.h"
 
@@ -31,7 +32,7 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
     atl_task_log(worker->task, "the target node owns the guest");
-    code = compute_move_kill_qemu(worker, err);
+    code = compute_vm_kill_qemu(worker, err);
     if (code != ATL_OK)
         return code;
     free_noted(worker, "moved");
@@ -45,7 +46,7 @@ static enum atl_code free_received_volumes(struct compute_vm_task *worker, struc
     const char **jobs = compute_move_lines(
         atl_task_read_note(worker->task, worker->spec->upid, "jobs", &worker->arena), &worker->arena);
     for (size_t i = 0; jobs[i] != NULL; i++)
-        compute_move_job_cancel(worker, jobs[i]);
+        compute_guest_cancel_copy(&worker->guest, jobs[i]);
     const char **volumes = NULL;
     const char *noted = atl_task_read_note(worker->task, worker->spec->upid, "keep", &worker->arena);
     const char **keep = compute_move_lines(noted, &worker->arena);
@@ -70,7 +71,7 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "the receiving task %s was interrupted", worker->spec->upid);
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays at the source");
-        enum atl_code code = compute_move_kill_qemu(worker, err);
+        enum atl_code code = compute_vm_kill_qemu(worker, err);
         if (code == ATL_OK)
             code = free_received_volumes(worker, err);
         if (code == ATL_OK)

@@ -11,14 +11,18 @@
 static const atl_ns answer_within = 120 * ATL_SECOND;
 static const atl_ns poll_period = 200 * ATL_MS;
 
-static void source_done(struct compute_move_source *source)
+void compute_move_source_done(struct compute_move_source *source)
 {
     compute_move_tunnel_close(&source->ram);
     compute_move_tunnel_close(&source->nbd);
     compute_move_link_done(&source->link);
     compute_vm_task_done(&source->worker);
 }
-#define SOURCE_AT_EXIT ATL_CLEANUP(source_done)
+
+static bool is_remote(const struct compute_move_source *source)
+{
+    return source->worker.spec->outgoing != NULL;
+}
 
 /* --- messages --- */
 
@@ -73,7 +77,8 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
         enum atl_code code = compute_vm_volume_info(&source->worker, volume->volid, &info, err);
         if (code != ATL_OK)
             return code;
-        volume->shared = info->has_shared && info->shared;
+        volume->shared = info->shared && !is_remote(source);
+        volume->declared_shared = volume->declared_shared && !is_remote(source);
         if (volume->unused && !volume->shared && info->vmid != source->worker.spec->vmid)
             return atl_fail(err, ATL_E_STATE, volume->name,
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
@@ -126,6 +131,12 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
 
 /* --- the target --- */
 
+static enum atl_code open_link(struct compute_move_source *source, struct atl_error *err)
+{
+    return atl_stream_connect(&source->offer, "control", atl_clock_monotonic() + 20 * ATL_SECOND,
+                              &source->link.stream, err);
+}
+
 static enum atl_code connect_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -146,10 +157,7 @@ static enum atl_code connect_target(struct compute_move_source *source, struct a
     atl_task_log(worker->task, "node '%s' receives the guest in task %s", worker->spec->move->peer,
                  reply->upid);
     code = atl_stream_offer_unpack(reply->offer, &source->offer, err);
-    if (code == ATL_OK)
-        code = atl_stream_connect(&source->offer, "control", atl_clock_monotonic() + 20 * ATL_SECOND,
-                                  &source->link.stream, err);
-    return code;
+    return code == ATL_OK ? open_link(source, err) : code;
 }
 
 static void add_storage(struct compute_move_source *source, Atoll__Qemu__V1__Ask *ask,
@@ -210,7 +218,7 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
     const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
     const char **bridges = compute_move_bridges(worker->file.main->config, &worker->arena);
     message.ask = &ask;
-    while (bridges[ask.n_bridge] != NULL)
+    while (!is_remote(source) && bridges[ask.n_bridge] != NULL) /* `incoming` checks the mapped bridges */
         ask.n_bridge++;
     ask.bridge = atl_arena_array(&worker->arena, char *, ask.n_bridge + 1);
     for (size_t i = 0; i < ask.n_bridge; i++)
@@ -314,6 +322,8 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     if (source->input.running)
         code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
     prepare.xml = xml;
+    prepare.rename = source->renames;
+    prepare.n_rename = source->rename_count;
     pb_qemu_prepare_set_paused(&prepare, !source->was_running);
     prepare.run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
                                        worker->spec->vmid);
@@ -325,7 +335,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
 
 /* --- handover --- */
 
-static enum atl_code hand_over(struct compute_move_source *source, struct atl_error *err)
+enum atl_code compute_move_source_hand_over(struct compute_move_source *source, struct atl_error *err)
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
@@ -350,7 +360,7 @@ static void clean_up_source(struct compute_move_source *source)
 {
     struct compute_vm_task *worker = &source->worker;
     struct atl_error error = {0};
-    if (compute_move_retry(worker, compute_move_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
+    if (compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot stop the guest's process on the source node: %s", error.text);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_ENDED);
     for (size_t i = 0; i < source->input.volume_count; i++)
@@ -360,24 +370,19 @@ static void clean_up_source(struct compute_move_source *source)
     compute_vm_remove_run_dir(worker);
 }
 
-/* After an error: reads the owner from the tree, then completes the migration or rolls it back. */
-static enum atl_code resolve_failure(struct compute_move_source *source, enum atl_code why,
-                                     struct atl_error *err)
+void compute_move_source_disconnect(struct compute_move_source *source)
 {
-    struct compute_vm_task *worker = &source->worker;
-    struct compute_handover handover;
-    struct atl_error error = {0};
     compute_move_tunnel_close(&source->ram);
     compute_move_tunnel_close(&source->nbd);
     compute_move_link_done(&source->link);
-    compute_move_jobs_cancel(worker, &source->jobs);
-    compute_move_handover_init(worker, worker->spec->node, worker->spec->move->peer, &handover);
-    if (compute_handover_resolve(&handover) == COMPUTE_SIDE_TARGET) {
-        atl_task_warn(worker->task, "the target node owns the guest, but did not confirm the handover: %s",
-                      err != NULL ? err->text : "");
-        clean_up_source(source);
-        return ATL_OK;
-    }
+    compute_move_jobs_cancel(&source->worker, &source->jobs);
+}
+
+enum atl_code compute_move_source_roll_back(struct compute_move_source *source, enum atl_code why,
+                                            struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    struct atl_error error = {0};
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_ROLLED_BACK);
     compute_move_action_fn *action =
         source->was_running ? compute_move_cancel_and_resume : compute_move_cancel;
@@ -388,6 +393,22 @@ static enum atl_code resolve_failure(struct compute_move_source *source, enum at
     if (compute_move_retry(worker, compute_move_unlock, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot remove the lock 'migrate': %s", error.text);
     return why;
+}
+
+/* After an error: reads the owner from the tree, then completes the migration or rolls it back. */
+static enum atl_code resolve_failure(struct compute_move_source *source, enum atl_code why,
+                                     struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    struct compute_handover handover;
+    compute_move_source_disconnect(source);
+    compute_move_handover_init(worker, worker->spec->node, worker->spec->move->peer, &handover);
+    if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET)
+        return compute_move_source_roll_back(source, why, err);
+    atl_task_warn(worker->task, "the target node owns the guest, but did not confirm the handover: %s",
+                  err != NULL ? err->text : "");
+    clean_up_source(source);
+    return ATL_OK;
 }
 
 /* --- the task --- */
@@ -414,8 +435,11 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
         if (to == NULL || to->offer == NULL)
             return atl_fail(err, ATL_E_UNAVAILABLE, volume->name,
                             "the target node is not ready to receive '%s'", volume->volid);
-        code = compute_move_send_volume(worker, volume, to->offer,
-                                        limit > 0 ? (limit + count - 1) / count : 0, &source->jobs, err);
+        Atoll__Bus__V1__StreamOffer offer = *to->offer;
+        if (is_remote(source)) /* the target listens on all its addresses */
+            offer.address = source->offer.address;
+        code = compute_move_send_volume(worker, volume, &offer, limit > 0 ? (limit + count - 1) / count : 0,
+                                        &source->jobs, err);
     }
     return code == ATL_OK ? compute_move_jobs_done(worker, &source->jobs, err) : code;
 }
@@ -425,14 +449,35 @@ static enum atl_code transfer_live_state(struct compute_move_source *source, str
     return source->input.running ? compute_move_source_transfer(source, err) : ATL_OK;
 }
 
+enum atl_code compute_move_source_lock(struct compute_move_source *source, struct atl_error *err)
+{
+    enum atl_code code = gather_input(source, err);
+    if (code == ATL_OK && !source->input.running)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest stopped during the checks; try again");
+    return code == ATL_OK ? lock_guest(source, err) : code;
+}
+
+enum atl_code compute_move_source_send(struct compute_move_source *source, struct atl_error *err)
+{
+    static enum atl_code (*const parts[])(struct compute_move_source *, struct atl_error *) = {
+        open_link, check_target, prepare_target, copy_idle_volumes, compute_move_source_transfer};
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(parts); i++)
+        code = parts[i](source, err);
+    return code;
+}
+
 static const struct {
     enum atl_code (*fn)(struct compute_move_source *source, struct atl_error *err);
     enum compute_crash_point after;
 } steps[] = {
-    {connect_target, COMPUTE_CRASH_VM_CONNECTED}, {check_target, COMPUTE_CRASH_VM_CHECKED},
-    {lock_guest, COMPUTE_CRASH_VM_LOCKED},        {prepare_target, COMPUTE_CRASH_VM_PREPARED},
-    {copy_idle_volumes, COMPUTE_CRASH_VM_COPIED}, {transfer_live_state, COMPUTE_CRASH_VM_SENT},
-    {hand_over, COMPUTE_CRASH_VM_HANDED_OVER},
+    {connect_target, COMPUTE_CRASH_VM_CONNECTED},
+    {check_target, COMPUTE_CRASH_VM_CHECKED},
+    {lock_guest, COMPUTE_CRASH_VM_LOCKED},
+    {prepare_target, COMPUTE_CRASH_VM_PREPARED},
+    {copy_idle_volumes, COMPUTE_CRASH_VM_COPIED},
+    {transfer_live_state, COMPUTE_CRASH_VM_SENT},
+    {compute_move_source_hand_over, COMPUTE_CRASH_VM_HANDED_OVER},
 };
 
 static enum atl_code run_migration(struct compute_move_source *source, struct atl_error *err)
@@ -460,7 +505,7 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
 enum atl_code compute_vm_task_migrate(struct atl_task *task, const uint8_t *spec, size_t size,
                                       struct atl_error *err)
 {
-    SOURCE_AT_EXIT struct compute_move_source source = {0};
+    COMPUTE_MOVE_SOURCE_AT_EXIT struct compute_move_source source = {0};
     enum atl_code code = compute_vm_task_init(&source.worker, task, spec, size, err);
     atl_assert(code != ATL_OK || source.worker.spec != NULL);
     if (source.worker.spec != NULL && source.worker.spec->upid != NULL)

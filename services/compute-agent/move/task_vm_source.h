@@ -1,4 +1,4 @@
-/* VM migration: shared state of task_vm_source.c and vm_transfer.c. */
+/* VM migration: shared state of task_vm_source.c, vm_transfer.c and task_remote_source.c. */
 #ifndef COMPUTE_MOVE_TASK_VM_SOURCE_H
 #define COMPUTE_MOVE_TASK_VM_SOURCE_H
 
@@ -17,8 +17,29 @@ struct compute_move_source {
     bool was_running;                               /* neither stopped nor paused */
     bool locked;                                    /* the file may have `lock: migrate` */
     bool committed;
-    atl_ns stopped_at; /* start of the downtime; 0: none */
+    atl_ns stopped_at;                 /* start of the downtime; 0: none */
+    Atoll__Qemu__V1__Rename **renames; /* only between clusters */
+    size_t rename_count;
 };
+
+#define COMPUTE_MOVE_SOURCE_AT_EXIT ATL_CLEANUP(compute_move_source_done)
+void compute_move_source_done(struct compute_move_source *source);
+
+/*
+ * The steps of a move to another cluster. _lock() plans the move and sets `lock: migrate`. _send() connects
+ * to source->offer and returns when the guest is paused here and the target has all its data. _hand_over()
+ * asks the target to take the guest. _disconnect() makes the target roll back, unless it has taken the guest.
+ */
+ATL_MUST_CHECK enum atl_code compute_move_source_lock(struct compute_move_source *source,
+                                                      struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_move_source_send(struct compute_move_source *source,
+                                                      struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_move_source_hand_over(struct compute_move_source *source,
+                                                           struct atl_error *err);
+void compute_move_source_disconnect(struct compute_move_source *source);
+/* Continues and unlocks a guest that the target will never have. Returns `why`, or ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code compute_move_source_roll_back(struct compute_move_source *source,
+                                                           enum atl_code why, struct atl_error *err);
 
 /*
  * Waits for a message of this kind. Errors: those of compute_move_receive_message(); ATL_E_STATE the target

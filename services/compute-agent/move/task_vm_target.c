@@ -1,4 +1,7 @@
-/* VM migration: the worker on the target, which commits the handover. */
+/*
+ * VM migration: the worker on the target, which commits the handover. For a guest of another cluster it runs
+ * in the create task, and the handover replaces the reservation of the id with the guest's file.
+ */
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +13,7 @@
 #include "move/crash.h"
 #include "move/handover.h"
 #include "move/move.h"
+#include "move/remote.h"
 #include "move/replica_hooks.h"
 #include "move/tunnel.h"
 
@@ -27,6 +31,7 @@ struct target {
     struct compute_move_jobs jobs; /* receive jobs of the storage-agent */
     bool started;                  /* this worker started a QEMU process */
     bool committed;
+    bool may_own; /* the result of the handover is unknown */
 };
 
 enum { STATE_POLLS = 50 }; /* libvirt notices an exited process within 200 ms */
@@ -69,17 +74,25 @@ static enum atl_code note_volumes(struct target *target, struct atl_error *err)
     return code == ATL_OK ? atl_task_write_note(target->worker.task, "keep", text.data, err) : code;
 }
 
+static bool is_remote(const struct target *target)
+{
+    return target->worker.spec->incoming != NULL;
+}
+
 static enum atl_code accept_source(struct target *target, struct atl_error *err)
 {
     struct atl_stream_server *server = NULL;
     struct atl_stream_offer offer;
-    enum atl_code code = note_volumes(target, err);
+    enum atl_code code = is_remote(target) ? ATL_OK : note_volumes(target, err);
     if (code == ATL_OK)
         code = atl_stream_listen(target->worker.spec->move->address, &server, &offer, err);
     if (code != ATL_OK)
         return code;
     target->tunnel = compute_move_tunnel_in(&server, target->run_dir);
-    code = report_listening(target, &offer, err);
+    code = is_remote(target)
+               ? atl_task_write_note(target->worker.task, COMPUTE_REMOTE_NOTE,
+                                     compute_remote_offer_to_text(0, &offer, &target->worker.arena), err)
+               : report_listening(target, &offer, err);
     if (code == ATL_OK)
         code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
                                            &target->link.stream, err);
@@ -129,7 +142,8 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
             info->missing_bridge[info->n_missing_bridge++] = ask->bridge[i];
     info->storage = atl_arena_array(&worker->arena, Atoll__Qemu__V1__HostStorage *, ask->n_storage + 1);
     pb_qemu_host_info_set_no_quorum(
-        info, compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
+        info, !is_remote(target) &&
+                  compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     for (int i = 0; code == ATL_OK && state != COMPUTE_STOPPED && i < STATE_POLLS;
          i++) { /* the guest may have just left this node */
@@ -205,7 +219,7 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     const Atoll__Qemu__V1__Prepare *prepare = target->prepare;
     struct compute_vm_task *worker = &target->worker;
     struct compute_move_text *texts =
-        atl_arena_array(&worker->arena, struct compute_move_text, prepare->n_moving + 1);
+        atl_arena_array(&worker->arena, struct compute_move_text, prepare->n_moving + prepare->n_rename + 1);
     size_t count = 0;
     ATL_BUF_AT_EXIT struct atl_buf xml = {0};
     texts[count++] =
@@ -215,6 +229,13 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
         if (path != NULL && prepare->moving[i]->path != NULL)
             texts[count++] = (struct compute_move_text){.from = prepare->moving[i]->path, .to = path};
     }
+    for (size_t i = 0; i < prepare->n_rename; i++)
+        texts[count++] =
+            (struct compute_move_text){.from = prepare->rename[i]->from, .to = prepare->rename[i]->to};
+    /* libvirt does not change the owner of a disk that was on a shared storage of the other cluster. */
+    for (size_t i = 0;
+         is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
+        compute_vm_give_to_qemu(worker, machine->volumes[i].path);
     enum atl_code code = compute_move_xml(prepare->xml, texts, count, &worker->arena, &xml, err);
     if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml.data, true, err);
@@ -280,6 +301,29 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     return code;
 }
 
+/* The method has checked the caller's privileges for the storages of its request. */
+static enum atl_code read_remote_file(struct target *target, struct atl_error *err)
+{
+    const Atoll__Remote__V1__IncomingRequest *incoming = target->worker.spec->incoming;
+    const Atoll__Qemu__V1__Prepare *prepare = target->prepare;
+    bool matches =
+        prepare->xml != NULL && prepare->run_dir != NULL && prepare->n_moving == incoming->n_volume;
+    for (size_t i = 0; matches && i < prepare->n_moving; i++)
+        matches = strcmp(prepare->moving[i]->storage, incoming->volume[i]->storage) == 0;
+    if (!matches)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the source sends another guest than it announced");
+    target->text = (struct atl_file){.bytes = incoming->config, .size = strlen(incoming->config)};
+    return ATL_OK;
+}
+
+static enum atl_code read_locked_file(struct target *target, struct atl_error *err)
+{
+    enum atl_code code = compute_handover_read(&target->handover, &target->found, &target->text, err);
+    if (code == ATL_OK && (!target->found || !compute_move_locked(&target->text, &target->worker.arena)))
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest is not locked for a migration");
+    return code;
+}
+
 static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1__Prepare *prepare,
                                     struct atl_error *err)
 {
@@ -287,9 +331,7 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     target->prepare = prepare;
     target->moved = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, prepare->n_moving + 1);
-    enum atl_code code = compute_handover_read(&target->handover, &target->found, &target->text, err);
-    if (code == ATL_OK && (!target->found || !compute_move_locked(&target->text, &worker->arena)))
-        code = atl_fail(err, ATL_E_CONFLICT, NULL, "the guest is not locked for a migration");
+    enum atl_code code = is_remote(target) ? read_remote_file(target, err) : read_locked_file(target, err);
     if (code == ATL_OK)
         code = compute_file_read(target->text.bytes, target->text.size, &worker->arena, &worker->file, err);
     for (size_t i = 0; code == ATL_OK && i < prepare->n_moving; i++)
@@ -371,6 +413,22 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     return atl_fail(err, code, NULL, "%s", error.text);
 }
 
+/* After an error other than a conflict the write may have happened, so only the tree knows the result. */
+static enum atl_code replace_reservation(struct target *target, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &target->worker;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    enum atl_code code = build_target_config(target, &text, err);
+    if (code != ATL_OK)
+        return code;
+    code = compute_guest_write_file(&worker->guest, &text, err);
+    target->may_own = code != ATL_OK && code != ATL_E_CONFLICT;
+    if (target->may_own && compute_vm_read_config(worker, NULL) == ATL_OK &&
+        worker->file.main->state->lock == NULL)
+        return ATL_OK;
+    return code;
+}
+
 static void send_result(struct target *target, const char *kind, const char *error)
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
@@ -393,7 +451,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     if (code == ATL_OK) {
         compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
         atl_task_log(worker->task, "taking over the guest");
-        code = hand_over(target, message, err);
+        code = is_remote(target) ? replace_reservation(target, err) : hand_over(target, message, err);
     }
     if (code != ATL_OK)
         return code;
@@ -450,7 +508,7 @@ static void roll_back(struct target *target)
         if (target->prepare->moving[i]->generation == NULL)
             volumes[count++] = target->moved[i]->volid;
     if (target->started &&
-        compute_move_retry(worker, compute_move_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
+        compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot stop the guest's process on the target node: %s", error.text);
     compute_move_jobs_cancel(worker, &target->jobs);
     compute_guest_free_volumes(&worker->guest, volumes, count);
@@ -471,13 +529,19 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, const uint8_t *spec
         return code;
     (void)snprintf(target.run_dir, sizeof target.run_dir, "%.80s/qemu/%" PRIu32, atl_task_run_dir(task),
                    worker->spec->vmid);
-    compute_move_handover_init(worker, worker->spec->move->peer, worker->spec->node, &target.handover);
-    code = accept_source(&target, err);
+    if (is_remote(&target))
+        code = compute_vm_read_config(worker, err);
+    else
+        compute_move_handover_init(worker, worker->spec->move->peer, worker->spec->node, &target.handover);
+    if (code == ATL_OK)
+        code = accept_source(&target, err);
     if (code == ATL_OK) {
         compute_crash_at(worker->task, COMPUTE_CRASH_VM_LISTENING);
         code = serve_source(&target, err);
     }
     if (code == ATL_OK || target.committed)
+        return code;
+    if (target.may_own) /* the agent's clean-up removes the guest if its file is still the reservation */
         return code;
     roll_back(&target);
     send_result(&target, "refused", err != NULL ? err->text : NULL);

@@ -2,9 +2,8 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/task_volumes.h"
 #include "move/move.h"
-
-enum { WAIT_MS = 300 };
 
 static enum atl_code add_job(struct compute_vm_task *worker, struct compute_move_jobs *jobs, const char *name,
                              const char *id, struct atl_error *err)
@@ -66,7 +65,10 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
     request.vmid = worker->spec->vmid;
     request.purpose = atl_arena_strdup(&worker->arena, "images");
     request.format = planned->format;
-    request.name = file_name(worker, planned->volid);
+    if (worker->spec->incoming != NULL) /* the guest may have another id in the source's cluster */
+        pb_storage_receive_request_set_address(&request, worker->spec->incoming->ipv6 ? "::" : "0.0.0.0");
+    else
+        request.name = file_name(worker, planned->volid);
     request.size_bytes = planned->size_bytes;
     request.has_used_bytes = planned->has_used_bytes;
     request.used_bytes = planned->used_bytes;
@@ -104,57 +106,20 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
 
 /* --- both --- */
 
-static enum atl_code poll_job(struct compute_vm_task *worker, const struct compute_move_jobs *jobs, size_t at,
-                              bool *ret_done, double *ret_percent, struct atl_error *err)
-{
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
-    const ProtobufCMessage *output = NULL;
-    request.job = jobs->ids[at];
-    pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
-    const Atoll__Storage__V1__ImportWaitReply *reply = (const Atoll__Storage__V1__ImportWaitReply *)output;
-    if (strcmp(reply->state, "failed") == 0)
-        return atl_fail(err, ATL_E_IO, jobs->names[at], "%s: %s", jobs->names[at],
-                        reply->error != NULL ? reply->error : "the copy failed");
-    *ret_done = strcmp(reply->state, "done") == 0;
-    *ret_percent = reply->has_done_percent ? reply->done_percent : 0;
-    return ATL_OK;
-}
-
 enum atl_code compute_move_jobs_done(struct compute_vm_task *worker, const struct compute_move_jobs *jobs,
                                      struct atl_error *err)
 {
-    for (size_t i = 0; i < jobs->count; i++) {
-        for (bool done = false; !done;) {
-            double percent = 0;
-            enum atl_code code = poll_job(worker, jobs, i, &done, &percent, err);
-            if (code != ATL_OK)
-                return code;
-            atl_task_progress(worker->task, ((double)i + percent / 100.0) / (double)jobs->count,
-                              "%s: %.0f%% copied", jobs->names[i], done ? 100.0 : percent);
-        }
-        atl_task_log(worker->task, "%s: copied", jobs->names[i]);
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < jobs->count; i++) {
+        double share = 1 / (double)jobs->count;
+        const struct compute_volume_copy copy = {jobs->ids[i], jobs->names[i], (double)i * share, share};
+        code = compute_guest_wait_copy(&worker->guest, &copy, err);
     }
-    return ATL_OK;
-}
-
-void compute_move_job_cancel(struct compute_vm_task *worker, const char *id)
-{
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
-    const ProtobufCMessage *output = NULL;
-    struct atl_error error = {0};
-    request.job = atl_arena_strdup(&worker->arena, id);
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_ImportCancel, .input = &request.base, .to_the_end = true};
-    if (atl_task_call_at(worker->task, &call, &worker->arena, &output, &error) != ATL_OK)
-        atl_task_warn(worker->task, "cannot cancel a volume copy: %s", error.text);
+    return code;
 }
 
 void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compute_move_jobs *jobs)
 {
     for (size_t i = 0; i < jobs->count; i++)
-        compute_move_job_cancel(worker, jobs->ids[i]);
+        compute_guest_cancel_copy(&worker->guest, jobs->ids[i]);
 }

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/lxc/v1/volumes.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/volumes.atl.h"
 #include "core/guest/schedule.h"
@@ -105,6 +107,8 @@ static void on_timer(void *user)
     struct walk walks[] = {
         {scheduler, &compute_vm_kind, &atl_msg_qemu_v1_File, &atl_rpc_qemu_v1_Snapshots_Snapshot,
          &atl_rpc_qemu_v1_Snapshots_DeleteSnapshot, now, 0},
+        {scheduler, &compute_ct_kind, &atl_msg_lxc_v1_File, &atl_rpc_lxc_v1_LxcVolumes_CreateSnapshot,
+         &atl_rpc_lxc_v1_LxcVolumes_DeleteSnapshot, now, 0},
     };
     if (now < 0 || !atl_tree_cache_ready(scheduler->compute->tree_cache))
         return;

@@ -101,7 +101,7 @@ static void every_case_gives_its_recorded_domain(void **state)
         (void)snprintf(path, sizeof path, "%s/tests/scenario/compute/domxml/%s.conf", source_dir(), cases[i]);
         assert_true(atl_test_read(path, &text));
         assert_atl_ok(compute_file_read(text.data, text.length, &arena, &file, &error), &error);
-        struct compute_machine machine = {.emulator = "/usr/bin/qemu-system-x86_64",
+        struct compute_machine machine = {.emulator = compute_emulator(file.main->config),
                                           .run_dir = "/run/atoll/qemu/100",
                                           .devices = devices,
                                           .device_count = ATL_COUNT(devices),

@@ -233,6 +233,42 @@ static void a_failed_hotplug_becomes_pending(void **state)
     assert_true(compute_setting_given(file.pending->config, "net2"));
 }
 
+static void late_releases_of_processors_and_memory_are_recorded(void **state)
+{
+    static const char text[] =
+        "cores: 4\nhotplug: cpu,memory\nmemory: 1024\nnuma: 1\n\n[PENDING]\nmemory: 512\nvcpus: 2\n";
+    static const struct {
+        const char *domain;
+        int64_t vcpus; /* in the configuration afterwards; 0: not set */
+        const char *memory;
+        bool is_shrinking;
+        size_t hot_count;
+    } cases[] = {
+        {"<memory unit='KiB'>1048576</memory><vcpu placement='static'>4</vcpu>", 0, "1024", true, 0},
+        {"<memory unit='KiB'>1048576</memory><vcpu placement='static' current='2'>4</vcpu>", 2, "1024", true,
+         0},
+        {"<memory unit='KiB'>524288</memory><vcpu placement='static' current='2'>4</vcpu>", 2, "512", false,
+         0},
+        {"<memory unit='KiB'>786432</memory><vcpu placement='static' current='3'>4</vcpu>", 2, "512", false,
+         2},
+    };
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        struct compute_file file;
+        struct compute_update_plan plan;
+        struct atl_errors errors = {0};
+        const struct compute_change change = {.vmid = 100, .running = true, .domain = cases[i].domain};
+        assert_int_equal(compute_file_read(text, strlen(text), &arena, &file, NULL), ATL_OK);
+        assert_int_equal(compute_has_shrunk(&file, cases[i].domain), i > 0);
+        assert_int_equal(compute_update(&file, &change, &plan, &errors, NULL), ATL_OK);
+        assert_int_equal(file.main->config->vcpus, cases[i].vcpus);
+        assert_string_equal(compute_setting_get(file.main->config, "memory", &arena), cases[i].memory);
+        assert_int_equal(compute_is_shrinking(&file), cases[i].is_shrinking);
+        assert_int_equal(plan.hot_count, cases[i].hot_count);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +277,7 @@ int main(void)
         cmocka_unit_test(disks_of_a_protected_guest_stay),
         cmocka_unit_test(setting_and_removing_one_name_contradict),
         cmocka_unit_test(a_failed_hotplug_becomes_pending),
+        cmocka_unit_test(late_releases_of_processors_and_memory_are_recorded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

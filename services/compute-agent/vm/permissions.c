@@ -246,3 +246,14 @@ enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
         code = check_listed_settings(&change, remove);
     return code == ATL_OK ? check_listed_settings(&change, revert) : code;
 }
+
+enum atl_code compute_vm_check_lock_permission(const struct compute_vm_module *qemu,
+                                               struct atl_request *request, const char *lock,
+                                               struct atl_error *err)
+{
+    /* The agent would remove the guest as an unfinished creation, or look for its saved memory. */
+    if (lock != NULL && compute_list_has("create,suspending,suspended", lock))
+        return atl_fail(err, ATL_E_INVALID, "lock", "only tasks set '%s'; use another lock, such as backup",
+                        lock);
+    return compute_vm_check_host_permission(qemu, request, lock != NULL, "lock", err);
+}

@@ -4,12 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/qemu/v1/guest.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/index.h"
 #include "io/log.h"
 #include "pure/codec.h"
 #include "vm/rpc_volumes.h"
@@ -91,6 +93,8 @@ struct command {
     bool overrule_shutdown;
     const char *machine;
     const char *force_cpu;
+    const char *nets_host_mtu;
+    bool keep_active;
 };
 
 static enum atl_code build_command_spec(struct compute_vm_module *qemu, struct atl_request *request,
@@ -165,6 +169,8 @@ static void run_command(struct compute_vm_module *qemu, struct atl_request *requ
         spec->machine = atl_arena_strdup(arena, command->machine);
     if (command->force_cpu != NULL)
         spec->force_cpu = atl_arena_strdup(arena, command->force_cpu);
+    pb_qemu_work_copy_nets_host_mtu(spec, arena, command->nets_host_mtu);
+    pb_qemu_work_set_keep_active(spec, command->keep_active);
     compute_task_reply(qemu->compute, request, command->type,
                        atl_arena_format(arena, "%" PRIu32, command->vmid), &spec->base);
 }
@@ -178,12 +184,41 @@ static bool forward_to_ha(const struct compute_vm_module *qemu, struct atl_reque
         &(const struct compute_ha_request){.kind = &compute_vm_kind, .vmid = vmid, .verb = verb});
 }
 
+/* A start restores only memory that the guest's file names, because the file holds its digest. */
+static enum atl_code check_state_uri(const struct compute_vm_module *qemu,
+                                     const Atoll__Qemu__V1__StartRequest *in, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_file file;
+    if (in->stateuri == NULL)
+        return ATL_OK;
+    enum atl_code code = compute_vm_load_config(qemu, in->vmid, &arena, &file, NULL, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Qemu__V1__State *state = file.main->state;
+    if (compute_guest_lock_is(state->lock, "suspended") && state->vmstate != NULL &&
+        strcmp(state->vmstate, in->stateuri) == 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, "stateuri",
+                    "give the vmstate volume of the hibernated guest, or unix or tcp with migratedfrom");
+}
+
 static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Qemu__V1__StartRequest *in = (const Atoll__Qemu__V1__StartRequest *)input;
     struct atl_error error = {0};
     const struct compute_vm_module *qemu = user;
+    if (in->migratedfrom != NULL) {
+        compute_vm_pull(request, input, user);
+        return;
+    }
+    if (check_state_uri(qemu, in, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
     compute_warn_about_file(qemu->compute, request, in->vmid, NULL);
+    if (in->nets_host_mtu != NULL && compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
+        atl_request_warn(request, "nets-host-mtu has no effect on a guest under high availability");
     if ((in->machine != NULL || in->force_cpu != NULL) &&
         compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
         atl_request_warn(request, "machine and force-cpu have no effect on a guest under high availability");
@@ -201,24 +236,44 @@ static void handle_start(struct atl_request *request, const ProtobufCMessage *in
                                         .has_timeout = in->has_timeout,
                                         .timeout_s = in->timeout,
                                         .machine = in->machine != NULL ? in->machine->type : NULL,
-                                        .force_cpu = in->force_cpu});
+                                        .force_cpu = in->force_cpu,
+                                        .nets_host_mtu = in->nets_host_mtu});
 }
 
-static void warn_keep_active(struct atl_request *request, bool given)
+/* The node does not own the guest, so there is no file, no lock and no hook script. */
+static void stop_leftover(struct compute_vm_module *qemu, struct atl_request *request,
+                          const Atoll__Qemu__V1__StopRequest *in)
 {
-    if (given)
-        atl_request_warn(request, "keepActive has no effect: volumes always stay active");
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_error error = {0};
+    if (strcmp(in->migratedfrom, qemu->compute->options.node) == 0)
+        (void)atl_fail(&error, ATL_E_INVALID, "migratedfrom", "must be another node");
+    else if (compute_guest_has_active_task(qemu->compute, in->vmid))
+        (void)atl_fail(&error, ATL_E_STATE, NULL,
+                       "VM %" PRIu32 " has a running task here; stop that task instead", in->vmid);
+    if (error.code != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
+    spec->migrated_from = in->migratedfrom;
+    compute_task_reply(qemu->compute, request, "qmstop", atl_arena_format(arena, "%" PRIu32, in->vmid),
+                       &spec->base);
 }
 
 static void handle_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Qemu__V1__StopRequest *in = (const Atoll__Qemu__V1__StopRequest *)input;
-    warn_keep_active(request, in->has_keepactive && in->keepactive);
+    if (in->migratedfrom != NULL) {
+        stop_leftover(user, request, in);
+        return;
+    }
     if (forward_to_ha(user, request, in->vmid, "stop"))
         return;
     run_command(
         user, request,
         &(const struct command){.type = "qmstop",
+                                .keep_active = in->keepactive,
                                 .overrule_shutdown = in->has_overrule_shutdown && in->overrule_shutdown,
                                 .vmid = in->vmid,
                                 .skiplock = in->has_skiplock && in->skiplock,
@@ -230,7 +285,6 @@ static void handle_shutdown(struct atl_request *request, const ProtobufCMessage 
 {
     const Atoll__Qemu__V1__ShutdownRequest *in = (const Atoll__Qemu__V1__ShutdownRequest *)input;
     const struct compute_vm_module *qemu = user;
-    warn_keep_active(request, in->has_keepactive && in->keepactive);
     if (compute_ha_forward(qemu->compute, request,
                            &(const struct compute_ha_request){.kind = &compute_vm_kind,
                                                               .vmid = in->vmid,
@@ -241,6 +295,7 @@ static void handle_shutdown(struct atl_request *request, const ProtobufCMessage 
         return;
     run_command(user, request,
                 &(const struct command){.type = "qmshutdown",
+                                        .keep_active = in->keepactive,
                                         .vmid = in->vmid,
                                         .skiplock = in->has_skiplock && in->skiplock,
                                         .has_timeout = in->has_timeout,
@@ -354,6 +409,12 @@ static const struct atl_handler handlers[] = {
     {"Monitor", compute_vm_monitor},
 };
 
+static const struct atl_handler indexes[] = {
+    {"Index", compute_guest_rpc_index},
+    {"StatusIndex", compute_guest_rpc_index},
+    {"AgentIndex", compute_guest_rpc_index},
+};
+
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {
     compute_vm_snapshots_serve(qemu);
@@ -361,5 +422,5 @@ void compute_vm_rpc_serve(struct compute_vm_module *qemu)
     atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Qemu, handlers, ATL_COUNT(handlers), qemu);
     compute_vm_agent_serve(qemu);
     compute_vm_cloudinit_serve(qemu);
-    compute_vm_index_serve(qemu);
+    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_GuestIndex, indexes, ATL_COUNT(indexes), qemu);
 }

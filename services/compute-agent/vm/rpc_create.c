@@ -183,8 +183,9 @@ static void check_bridges(const struct create_op *create_op)
 static enum atl_code check_request(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_vm_module *qemu = create_op->qemu;
-    enum atl_code code =
-        compute_vm_check_host_permission(qemu, create_op->request, create_op->in->lock != NULL, "lock", err);
+    if (create_op->in->lock != NULL && (create_op->in->start || create_op->in->ha_managed))
+        return atl_fail(err, ATL_E_INVALID, "lock", "a locked VM cannot be started or managed by HA");
+    enum atl_code code = compute_vm_check_lock_permission(qemu, create_op->request, create_op->in->lock, err);
     if (code == ATL_OK)
         code = compute_check_pool_permission(qemu->compute, create_op->request, create_op->in->pool, err);
     if (code == ATL_OK)
@@ -253,6 +254,7 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
     compute_vm_normalize_tags(create_op->qemu, create_op->config, arena);
     compute_vm_fill_macs(create_op->qemu, create_op->config, arena);
     create_op->spec->config = create_op->config;
+    create_op->spec->lock = create_op->in->lock;
     create_op->spec->has_start = create_op->in->has_start && create_op->in->start;
     create_op->spec->start = create_op->spec->has_start;
     create_op->spec->has_ha_managed = create_op->spec->ha_managed =

@@ -26,6 +26,7 @@ struct update { /* lives in the arena of the request */
     const char *remove;
     const char *revert;
     const char *digest;
+    char *set_lock; /* the parameter `lock` */
     bool force;
     bool skiplock;
     bool as_task; /* the method returns a UPID */
@@ -77,7 +78,8 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
         code = compute_guest_check_unlocked(&compute_vm_kind, ret_file->main->state->lock, err);
     if (code != ATL_OK)
         return code;
-    if (update->remove != NULL && compute_list_has(update->remove, "lock")) {
+    bool replaces_lock = update->set_lock != NULL && ret_file->main->state->lock != NULL;
+    if (replaces_lock || (update->remove != NULL && compute_list_has(update->remove, "lock"))) {
         code = check_unlock(update, err);
         if (code != ATL_OK)
             return code;
@@ -87,6 +89,7 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
                                           .set = update->set,
                                           .remove = update->remove,
                                           .revert = update->revert,
+                                          .lock = update->set_lock,
                                           .running =
                                               compute_vm_state(update->qemu, update->vmid) != COMPUTE_STOPPED,
                                           .force = update->force};
@@ -165,6 +168,8 @@ static enum atl_code check_permissions(struct update *update, struct atl_error *
     enum atl_code code =
         compute_vm_check_host_permission(update->qemu, update->request, update->skiplock, "skiplock", err);
     if (code == ATL_OK)
+        code = compute_vm_check_lock_permission(update->qemu, update->request, update->set_lock, err);
+    if (code == ATL_OK)
         code =
             compute_vm_check_config_permission(update->qemu, update->request, update->vmid, update->set, err);
     if (code == ATL_OK)
@@ -184,6 +189,7 @@ static Atoll__Qemu__V1__Work *build_spec(const struct update *update)
     spec->remove = update->remove != NULL ? atl_arena_strdup(arena, update->remove) : NULL;
     spec->revert = update->revert != NULL ? atl_arena_strdup(arena, update->revert) : NULL;
     spec->digest = update->digest != NULL ? atl_arena_strdup(arena, update->digest) : NULL;
+    spec->lock = update->set_lock;
     spec->has_force = update->force;
     spec->force = update->force;
     spec->has_skiplock = update->skiplock;
@@ -275,7 +281,7 @@ static void update_now(struct update *update)
 #define UPDATE_OF(in, of_request, of_qemu)                                                                   \
     {                                                                                                        \
         .qemu = (of_qemu), .request = (of_request), .vmid = (in)->vmid, .set = (in)->config,                 \
-        .remove = (in)->delete_, .revert = (in)->revert, .digest = (in)->digest,                             \
+        .remove = (in)->delete_, .revert = (in)->revert, .digest = (in)->digest, .set_lock = (in)->lock,     \
         .force = (in)->has_force && (in)->force, .skiplock = (in)->has_skiplock && (in)->skiplock            \
     }
 

@@ -76,11 +76,15 @@ ATL_MUST_CHECK enum atl_code compute_vm_create_volumes(struct compute_vm_task *w
                                                        Atoll__Qemu__V1__Config *config,
                                                        struct compute_vm_created_volumes *created,
                                                        struct atl_error *err);
-/* Stops the imports of a dead task, so that no volume appears later. Errors: ATL_E_UNAVAILABLE. */
-ATL_MUST_CHECK enum atl_code compute_vm_stop_imports(struct compute_vm_task *worker, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
                                                     const Atoll__Storage__V1__VolumeInfo **ret_info,
                                                     struct atl_error *err);
+
+/* Undoes the preparation of the guest's own volumes after QEMU has exited. A failure is only logged. */
+void compute_vm_release_volumes(struct compute_vm_task *worker);
+
+/* Makes QEMU's user the owner of an image. A failure is only logged. */
+void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *path);
 
 /* Collects volume paths and bridges for compute_domain_xml(), and creates the guest's run folder. */
 ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
@@ -89,6 +93,8 @@ ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
 
 /* Applies pending changes and starts the guest. The caller holds the tree lock. */
 ATL_MUST_CHECK enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
+/* Kills the guest's QEMU process on this node, if it exists. Its unwritten blocks are lost. */
+ATL_MUST_CHECK enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err);
 /* Regenerates the cloud-init drive, if the guest has one. */
 ATL_MUST_CHECK enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
                                                         const struct compute_machine *machine,

@@ -7,6 +7,7 @@
 #include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "guest/incoming.h"
+#include "guest/task_volumes.h"
 #include "io/process.h"
 #include "io/random.h"
 #include "pure/buf.h"
@@ -50,6 +51,7 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     compute_file_new(&worker->arena, &file);
     if (worker->spec->config != NULL)
         file.main->config = worker->spec->config;
+    file.main->state->lock = worker->spec->lock;
     worker->file = file;
     compute_vm_log_ignored(worker, file.main->config);
     enum atl_code code = compute_vm_create_volumes(worker, file.main->config, created, err);
@@ -74,6 +76,8 @@ enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec,
         code = compute_guest_check_reserved(&worker.guest, worker.file.main->state->lock, err);
     if (code != ATL_OK)
         return code;
+    if (worker.spec->incoming != NULL && worker.spec->incoming->online)
+        return compute_vm_task_receive(task, spec, size, err);
     if (worker.spec->incoming != NULL)
         return compute_guest_receive(&worker.guest, worker.spec->incoming, err);
     code = build_guest(&worker, &created, err);
@@ -132,8 +136,10 @@ static enum atl_code clean_up(struct compute_vm_task *worker, struct atl_error *
     if (code != ATL_OK || !compute_guest_lock_is(worker->file.main->state->lock, "create"))
         return code;
     bool may_have_volumes = worker->spec->upid[0] != '\0';
-    if (may_have_volumes)
-        code = compute_vm_stop_imports(worker, err);
+    if (may_have_volumes) /* it may have waited for a guest of another cluster */
+        code = compute_vm_kill_qemu(worker, err);
+    if (may_have_volumes && code == ATL_OK)
+        code = compute_guest_stop_volume_jobs(&worker->guest, err);
     return code == ATL_OK ? compute_guest_remove_leftovers(&worker->guest, may_have_volumes, err) : code;
 }
 

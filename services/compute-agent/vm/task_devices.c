@@ -8,7 +8,7 @@
 #include "vm/hardware/host.h"
 #include "vm/task.h"
 
-enum { EFI_DISK_MAX = 4 << 20 };
+enum { EFI_DISK_MAX = 64 << 20 };
 
 char *compute_vm_note_path(const char *run_dir, uint32_t vmid, const char *name, struct atl_arena *arena)
 {
@@ -148,11 +148,16 @@ static enum atl_code find_firmware(const Atoll__Qemu__V1__Config *config, struct
                             "%s: the volume must be raw; convert it with --%s STORAGE:0,import-from=VOLUME",
                             names[i], names[i]);
     }
+    if (compute_is_arm(config) && access(machine->emulator, X_OK) != 0)
+        return atl_fail(err, ATL_E_ABSENT, "arch",
+                        "arch=aarch64 needs the Debian package qemu-system-arm on this node");
     if (!compute_uses_ovmf(config))
         return ATL_OK;
     compute_ovmf_files(config, &machine->ovmf_code, &machine->ovmf_vars);
     if (access(machine->ovmf_code, R_OK) != 0 || access(machine->ovmf_vars, R_OK) != 0)
-        return atl_fail(err, ATL_E_ABSENT, "bios", "bios=ovmf needs the Debian package ovmf on this node");
+        return atl_fail(err, ATL_E_ABSENT, "bios", "%s on this node",
+                        compute_is_arm(config) ? "arch=aarch64 needs the Debian package qemu-efi-aarch64"
+                                               : "bios=ovmf needs the Debian package ovmf");
     return ATL_OK;
 }
 
@@ -210,9 +215,8 @@ static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct
         return code;
     if (disk.length < store.length || store.length == 0)
         return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
-    for (size_t i = 0; i < disk.length; i++)
-        if (disk.data[i] != 0)
-            return ATL_OK;
+    if (disk.data[0] != 0 || memcmp(disk.data, disk.data + 1, disk.length - 1) != 0)
+        return ATL_OK;
     memcpy(disk.data + disk.length - store.length, store.data, store.length);
     return atl_fs_write(volume->path, disk.data, disk.length,
                         &(const struct atl_fs_write_options){.sync = true}, err);

@@ -6,6 +6,7 @@
 
 #include "guest/hook.h"
 #include "io/fs.h"
+#include "tree/txn.h"
 #include "vm/replica_hooks.h"
 #include "vm/task.h"
 #include "vm/task_timeout.h"
@@ -48,6 +49,9 @@ static enum atl_code override_config(struct compute_vm_task *worker, Atoll__Qemu
     if (worker->spec->force_cpu != NULL &&
         compute_setting_set(config, "cpu", worker->spec->force_cpu, &worker->arena, &error) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "force-cpu", "invalid force-cpu: %s", error.text);
+    if (worker->spec->nets_host_mtu != NULL &&
+        compute_set_net_mtus(config, worker->spec->nets_host_mtu, err) != ATL_OK)
+        return ATL_E_INVALID;
     if (worker->spec->machine == NULL)
         return ATL_OK;
     return compute_setting_set(config, "machine", worker->spec->machine, &worker->arena, err);
@@ -86,9 +90,10 @@ static void finish_stop(struct compute_vm_task *worker)
 {
     const struct atl_fs_write_options once = {.open_flags = O_CREAT | O_EXCL, .mode = 0600};
     compute_vm_release_devices(worker);
-    if (worker->file.main->config->hookscript != NULL &&
-        atl_fs_write(stop_marker(worker), "", 0, &once, NULL) == ATL_OK)
+    if (atl_fs_write(stop_marker(worker), "", 0, &once, NULL) == ATL_OK)
         (void)run_hook(worker, COMPUTE_POST_STOP, NULL);
+    if (!worker->spec->keep_active)
+        compute_vm_release_volumes(worker);
 }
 
 static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct compute_machine *machine,
@@ -135,7 +140,7 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
         code = compute_vm_write_cloudinit(worker, &machine, err);
     if (code != ATL_OK)
         return code;
-    if (strcmp(machine.accel, "kvm") != 0 && (!config->has_kvm || config->kvm) &&
+    if (strcmp(machine.accel, "kvm") != 0 && (!config->has_kvm || config->kvm) && !compute_is_arm(config) &&
         worker->driver == &compute_libvirt_driver)
         atl_task_log(worker->task,
                      "warning: this node does not use KVM; the guest is emulated (TCG) and slow");
@@ -225,6 +230,8 @@ static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_ta
                                    struct atl_error *err)
 {
     enum atl_code code = compute_vm_task_init(worker, task, spec, size, err);
+    if (code == ATL_OK && worker->spec->migrated_from != NULL) /* this node has no file of the guest */
+        return ATL_OK;
     bool may_wake = command == COMPUTE_START || command == COMPUTE_RESUME;
     worker->passes_lock = may_wake ? "suspended" : NULL;
     if (code == ATL_OK)
@@ -254,12 +261,46 @@ enum atl_code compute_vm_task_start(struct atl_task *task, const uint8_t *spec, 
                     worker.spec->timeout_s);
 }
 
+enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err)
+{
+    enum compute_state state = COMPUTE_STOPPED;
+    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code != ATL_OK || state == COMPUTE_STOPPED)
+        return code;
+    code = worker->driver->abandon(worker->hypervisor, worker->spec->vmid, err);
+    return code == ATL_E_ABSENT ? ATL_OK : code; /* it has already exited */
+}
+
+/* Kills QEMU only if the tree confirms that the other node owns the guest. */
+static enum atl_code stop_leftover(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const Atoll__Qemu__V1__Work *spec = worker->spec;
+    char path[COMPUTE_GUEST_PATH_MAX];
+    struct atl_file file = {0};
+    compute_guest_path(&compute_vm_kind, spec->migrated_from, spec->vmid, path);
+    enum atl_code code = atl_store_get_wait(worker->bus, path, &worker->arena, &file, err);
+    if (code == ATL_E_ABSENT)
+        return atl_fail(err, ATL_E_STATE, "migratedfrom", "node '%s' does not own VM %" PRIu32,
+                        spec->migrated_from, spec->vmid);
+    if (code == ATL_OK)
+        code = compute_file_read(file.bytes, file.size, &worker->arena, &worker->file, err);
+    if (code == ATL_OK && compute_guest_lock_is(worker->file.main->state->lock, "migrate"))
+        code = compute_guest_check_unlocked(&compute_vm_kind, "migrate", err);
+    if (code == ATL_OK)
+        code = compute_vm_kill_qemu(worker, err);
+    if (code == ATL_OK)
+        compute_vm_remove_run_dir(worker);
+    return code;
+}
+
 enum atl_code compute_vm_task_stop(struct atl_task *task, const uint8_t *spec, size_t size,
                                    struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
     enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_STOP, &todo, err);
+    if (code == ATL_OK && worker.spec->migrated_from != NULL)
+        return stop_leftover(&worker, err);
     if (code != ATL_OK || !todo)
         return code;
     struct compute_vm_timeout limit;

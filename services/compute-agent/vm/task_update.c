@@ -396,6 +396,7 @@ enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec,
                                         .set = worker.spec->config,
                                         .remove = worker.spec->remove,
                                         .revert = worker.spec->revert,
+                                        .lock = worker.spec->lock,
                                         .running = state != COMPUTE_STOPPED,
                                         .regenerate = worker.spec->regenerate,
                                         .force = worker.spec->has_force && worker.spec->force};

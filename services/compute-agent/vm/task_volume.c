@@ -9,10 +9,10 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disks.h"
 #include "pure/volid.h"
 #include "vm/task.h"
 
@@ -147,12 +147,15 @@ enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Q
 {
     size_t count = 0;
     const struct compute_drive *drives = compute_drives_and_state(config, &worker->arena, &count);
+    Atoll__Qemu__V1__Config sized = *config; /* the size of an EFI disk depends on the architecture */
+    if (sized.arch == NULL && worker->file.main != NULL)
+        sized.arch = compute_config_next(&worker->file, &worker->arena)->arch;
     for (size_t i = 0; i < count; i++) {
         struct compute_new_volume new_volume = {0};
         if (!compute_drive_is_new(drives[i].drive, &new_volume))
             continue;
         if (drives[i].bus == COMPUTE_BUSES) { /* libvirt and swtpm read only raw files */
-            new_volume.size_bytes = compute_state_disk_bytes(config, drives[i].name);
+            new_volume.size_bytes = compute_state_disk_bytes(&sized, drives[i].name);
             drives[i].drive->format = atl_arena_strdup(&worker->arena, "raw");
         }
         enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
@@ -167,38 +170,41 @@ enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Q
     return ATL_OK;
 }
 
-enum atl_code compute_vm_stop_imports(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code call_volume(struct compute_vm_task *worker, const struct atl_rpc *rpc, const char *volid,
+                                 const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    enum { TRIES = 100 };
-    const struct timespec pause = {.tv_nsec = 100 * ATL_MS};
-    Atoll__Storage__V1__StopImportsRequest request = pb_storage_stop_imports_request();
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
-    request.vmid = worker->spec->vmid;
-    for (int i = 0; i < TRIES; i++) {
-        if (i > 0)
-            (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
-        enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_StopImports,
-                                           &request.base, 0, &worker->arena, &output, err);
-        if (code != ATL_OK)
-            return code;
-        if (((const Atoll__Storage__V1__StopImportsReply *)output)->running == 0)
-            return ATL_OK;
-    }
-    return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "an import into VM %" PRIu32 " is still running",
-                    worker->spec->vmid);
+    request.volid = atl_arena_strdup(&worker->arena, volid);
+    enum atl_code code = atl_task_call(worker->task, rpc, &request.base, 0, &worker->arena, &output, err);
+    if (code == ATL_OK)
+        *ret_info = (const Atoll__Storage__V1__VolumeInfo *)output;
+    return code;
 }
 
 enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
                                      const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = atl_arena_strdup(&worker->arena, volid);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_info = (const Atoll__Storage__V1__VolumeInfo *)output;
-    return code;
+    return call_volume(worker, &atl_rpc_storage_v1_Volumes_Path, volid, ret_info, err);
+}
+
+/* The short deadline keeps a slow storage from delaying a stop. */
+void compute_vm_release_volumes(struct compute_vm_task *worker)
+{
+    const struct atl_call_options options = {.deadline = ATL_SECOND};
+    for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid); *volid != NULL;
+         volid++) {
+        Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+        const ProtobufCMessage *output = NULL;
+        struct atl_error error = {0};
+        pb_storage_path_request_copy_volid(&request, &worker->arena, *volid);
+        enum atl_code code = atl_bus_call_wait(worker->bus, &atl_rpc_storage_v1_Volumes_Release,
+                                               &request.base, &options, &worker->arena, &output, &error);
+        if (code != ATL_OK)
+            atl_task_log(worker->task, "cannot release '%s': %s", *volid, error.text);
+        if (code == ATL_E_DEADLINE || code == ATL_E_UNAVAILABLE)
+            return;
+    }
 }
 
 /* --- host information for the domain --- */
@@ -220,7 +226,7 @@ static enum atl_code file_info(const char *name, struct compute_volume *volume, 
  * libvirt changes the owner of local images to QEMU's user, but not of shared ones. If the file system (NFS)
  * refuses chown, the image must be accessible to all users; otherwise QEMU reports an error.
  */
-static void chown_shared(const struct compute_vm_task *worker, const char *path)
+void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *path)
 {
     const struct passwd *user = getpwnam(worker->spec->qemu_user);
     if (user != NULL && chown(path, user->pw_uid, (gid_t)-1) != 0)
@@ -240,7 +246,8 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
         volume->format = item->drive->format != NULL ? item->drive->format : "raw";
     } else {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
-        enum atl_code code = compute_vm_volume_info(worker, item->drive->file, &info, err);
+        enum atl_code code =
+            call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, item->drive->file, &info, err);
         if (code != ATL_OK)
             return code;
         volume->path = info->path;
@@ -250,7 +257,7 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
     }
     bool writes = !compute_drive_is_cdrom(item->drive) && !compute_drive_is_content(item->drive);
     if (volume->shared && writes && worker->driver == &compute_libvirt_driver)
-        chown_shared(worker, volume->path);
+        compute_vm_give_to_qemu(worker, volume->path);
     return file_info(item->name, volume, err);
 }
 
@@ -313,7 +320,7 @@ enum atl_code compute_vm_machine(struct compute_vm_task *worker, const Atoll__Qe
                                      worker->spec->vmid);
     create_run_dir(worker, run_dir);
     *ret_machine = (struct compute_machine){.accel = worker->spec->accel,
-                                            .emulator = "/usr/bin/qemu-system-x86_64",
+                                            .emulator = compute_emulator(config),
                                             .run_dir = run_dir,
                                             .cgroup2 = access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0,
                                             .volumes = volumes,

@@ -1,7 +1,7 @@
 /*
- * Handles devices that a guest releases late. An unplug request stays valid in QEMU, so a paused or busy
- * guest may follow it hours later. The agent polls the domain of each guest with such a pending deletion and
- * starts a task that completes it. Events would be lost while the agent is down.
+ * Handles devices, processors and memory modules that a guest releases late. An unplug request stays valid in
+ * QEMU, so a paused or busy guest may follow it hours later. The agent polls the domain of each guest with
+ * such a pending deletion and starts a task that completes it. Events would be lost while the agent is down.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -36,27 +36,30 @@ static struct watched **find_watched(struct compute_vm_unplugs *unplugs, uint32_
     return link;
 }
 
-/* The devices to look for; "" if there are none or the guest is locked. */
-static const char *pending_unplugs(const struct atl_file *text, struct atl_arena *arena)
+/* Is the guest unlocked, and was it asked to release something? domain, unless NULL: has it done so? */
+static bool awaits_release(const struct atl_file *text, const char *domain)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file file;
     if (text == NULL || strstr(text->bytes, "[PENDING]") == NULL ||
-        compute_file_read(text->bytes, text->size, arena, &file, NULL) != ATL_OK ||
+        compute_file_read(text->bytes, text->size, &arena, &file, NULL) != ATL_OK ||
         file.main->state->lock != NULL)
-        return "";
-    return compute_unplugging(&file);
+        return false;
+    const char *names = compute_unplugging(&file);
+    if (domain == NULL)
+        return names[0] != '\0' || compute_is_shrinking(&file);
+    return compute_released(names, domain, &arena)[0] != '\0' || compute_has_shrunk(&file, domain);
 }
 
 static void on_file_changed(const char *path, const struct atl_file *file, void *user)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     uint32_t vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10);
     struct watched **link = find_watched(user, vmid);
     struct watched *old = *link;
     if (old != NULL)
         *link = old->next;
     free(old);
-    if (pending_unplugs(file, &arena)[0] == '\0')
+    if (!awaits_release(file, NULL))
         return;
     struct watched *guest = atl_new0(struct watched);
     *guest = (struct watched){.vmid = vmid, .next = *link};
@@ -97,9 +100,7 @@ static void complete_unplug(struct compute_vm_module *qemu, struct watched *gues
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
-    const char *names =
-        pending_unplugs(compute_guest_file(qemu->compute, &compute_vm_kind, guest->vmid), &arena);
-    if (compute_released(names, domain, &arena)[0] == '\0')
+    if (!awaits_release(compute_guest_file(qemu->compute, &compute_vm_kind, guest->vmid), domain))
         return;
     guest->due = atl_clock_monotonic() + RETRY_TASK_AFTER;
     const char *id = atl_arena_format(&arena, "%" PRIu32, guest->vmid);

@@ -8,6 +8,7 @@
 
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/store/v1/status.msg.h"
+#include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
 #include "io/log.h"
@@ -51,7 +52,7 @@ enum atl_code compute_vm_load_config(const struct compute_vm_module *qemu, uint3
 
 /* --- samples --- */
 
-/* Runs the hook script and frees the devices of a guest that has stopped without a task. */
+/* Runs the hook script and frees the devices and volumes of a guest that has stopped without a task. */
 static void follow_up_stop(struct compute_vm_module *qemu, uint32_t vmid)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -61,13 +62,17 @@ static void follow_up_stop(struct compute_vm_module *qemu, uint32_t vmid)
     if (qemu->compute->tasks == NULL ||
         compute_vm_load_config(qemu, vmid, &arena, &file, NULL, NULL) != ATL_OK ||
         file.main->state->lock != NULL ||
-        (file.main->config->hookscript == NULL && file.main->config->n_hostpci == 0) ||
         access(compute_vm_note_path(qemu->compute->options.run_dir, vmid, "stopped", &arena), F_OK) == 0)
         return;
     const struct atl_task_info *tasks = compute_guest_active_tasks(qemu->compute, vmid, &arena, &count);
     for (size_t i = 0; i < count; i++)
         if (compute_list_has("qmstop,qmshutdown,qmreboot,qmdestroy", tasks[i].parts.type))
             return;
+    if (file.main->config->hookscript == NULL && file.main->config->n_hostpci == 0) {
+        for (const char **volid = compute_file_volumes(&file, vmid); count == 0 && *volid != NULL; volid++)
+            compute_guest_release_volume(qemu->compute, *volid);
+        return;
+    }
     const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
     Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, NULL, vmid, &arena);
     if (compute_task_begin_internal(qemu->compute, "qmstopped", id, &spec->base, NULL, &error) != ATL_OK)

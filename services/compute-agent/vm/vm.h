@@ -75,6 +75,10 @@ void compute_vm_normalize_tags(const struct compute_vm_module *qemu, Atoll__Qemu
 ATL_MUST_CHECK enum atl_code compute_vm_check_host_permission(const struct compute_vm_module *qemu,
                                                               struct atl_request *request, bool is_requested,
                                                               const char *field, struct atl_error *err);
+/* Checks a lock that a user sets. lock may be NULL. Errors: ATL_E_DENIED; ATL_E_INVALID only tasks set it. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_lock_permission(const struct compute_vm_module *qemu,
+                                                              struct atl_request *request, const char *lock,
+                                                              struct atl_error *err);
 /* A new VM with devices of the host needs VM.Config.HWType on the VM or its pool, as a change does. */
 ATL_MUST_CHECK enum atl_code compute_vm_check_create_permission(const struct compute_vm_module *qemu,
                                                                 struct atl_request *request,
@@ -142,13 +146,12 @@ atl_handler_fn compute_vm_update, compute_vm_update_task, compute_vm_create, com
 atl_handler_fn compute_vm_agent, compute_vm_agent_file_read, compute_vm_agent_file_write;
 atl_handler_fn compute_vm_agent_exec, compute_vm_agent_exec_status, compute_vm_monitor;
 
-/* Answers SubdirReply with the subpaths of the method's path. */
-atl_handler_fn compute_vm_index;
+/* Start with `migratedfrom`: asks that node to migrate the running guest here, and answers with its task. */
+atl_handler_fn compute_vm_pull;
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu);
 void compute_vm_agent_serve(struct compute_vm_module *qemu);
 void compute_vm_cloudinit_serve(struct compute_vm_module *qemu);
-void compute_vm_index_serve(struct compute_vm_module *qemu);
 
 /* --- migration --- */
 

@@ -141,6 +141,10 @@ static void add_isolation(struct compute_ct_build *build)
     }
     compute_ct_addf(build, "lxc.mount.auto", "cgroup:mixed proc:mixed sys:%s", rw_sys ? "rw" : "mixed");
     compute_ct_addf(build, "lxc.seccomp.profile", "%s/seccomp", host_info->run_dir);
+    /* A privileged container may create device nodes anyway. */
+    build->plan.mknod = build->plan.unprivileged && features != NULL && features->mknod;
+    if (build->plan.mknod)
+        compute_ct_addf(build, "lxc.seccomp.notify.proxy", "unix:%s/mknod.sock", host_info->run_dir);
 }
 
 static enum atl_code add_mount_types(struct compute_ct_build *build, const char *list)
@@ -197,12 +201,16 @@ static enum atl_code add_features(struct compute_ct_build *build)
 static const char *seccomp_text(const struct compute_ct_build *build)
 {
     const Atoll__Lxc__V1__Features *features = build->config->features;
+    /* The mode selects character devices: 61440 is S_IFMT, and 8192 is S_IFCHR. */
+    static const char notify[] = "mknod notify [1,8192,SCMP_CMP_MASKED_EQ,61440]\n"
+                                 "mknodat notify [2,8192,SCMP_CMP_MASKED_EQ,61440]\n";
     bool keyctl = features != NULL && features->keyctl;
     return atl_arena_format(build->arena,
                             "2\ndenylist\nreject_force_umount\n[all]\nkexec_load errno 1\n"
                             "open_by_handle_at errno 1\ninit_module errno 1\nfinit_module errno 1\n"
-                            "delete_module errno 1\n%s",
-                            build->plan.unprivileged && !keyctl ? "keyctl errno 38\n" : "");
+                            "delete_module errno 1\n%s%s",
+                            build->plan.unprivileged && !keyctl ? "keyctl errno 38\n" : "",
+                            build->plan.mknod ? notify : "");
 }
 
 static enum atl_code add_raw(struct compute_ct_build *build, const struct atl_line *raw, size_t raw_count)

@@ -126,6 +126,9 @@ void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
 {
     spec->device = plan->devices;
     spec->n_device = plan->device_count;
+    spec->dhcp = plan->dhcp;
+    spec->n_dhcp = plan->dhcp_count;
+    pb_lxc_start_spec_set_mknod(spec, plan->mknod);
     spec->argument = plan->arguments;
     spec->n_argument = plan->argument_count;
     pb_lxc_start_spec_set_cgroup_version(spec, host_info->cgroup_version);

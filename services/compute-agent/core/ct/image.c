@@ -95,7 +95,13 @@ static enum atl_code set_image(struct search *search, const char *config_name, c
                         as_text(get_member(config, "os")), as_text(get_member(config, "architecture")),
                         search->arch);
     image->layers = atl_arena_array(search->arena, const char *, image->layer_count);
+    image->diff_ids = atl_arena_array(search->arena, const char *, image->layer_count);
+    const json_object *diff_ids = get_member(get_member(config, "rootfs"), "diff_ids");
     for (size_t i = 0; i < image->layer_count; i++) {
+        image->diff_ids[i] =
+            i < count_items(diff_ids)
+                ? atl_arena_strdup(search->arena, as_text(json_object_array_get_idx(diff_ids, i)))
+                : "";
         json_object *layer = json_object_array_get_idx(layers, i);
         image->layers[i] = json_object_is_type(layer, json_type_string)
                                ? atl_arena_strdup(search->arena, as_text(layer))
@@ -313,11 +319,6 @@ static bool runs_init_system(const Atoll__Lxc__V1__Config *config)
     return config->entrypoint == NULL;
 }
 
-static bool is_dynamic(const char *ip)
-{
-    return ip != NULL && (strcmp(ip, "dhcp") == 0 || strcmp(ip, "auto") == 0);
-}
-
 /* An application has no init system that sets addresses and mounts /dev/shm. */
 static enum atl_code adapt_to_application(struct compute_ct_doc *doc, const char *stop_signal,
                                           struct atl_error *err)
@@ -325,7 +326,7 @@ static enum atl_code adapt_to_application(struct compute_ct_doc *doc, const char
     Atoll__Lxc__V1__Config *config = doc->now->config;
     for (size_t i = 0; i < config->n_net; i++) {
         Atoll__Lxc__V1__Net *net = config->net[i]->value;
-        if (net != NULL && !net->has_host_managed && !is_dynamic(net->ip) && !is_dynamic(net->ip6))
+        if (net != NULL && !net->has_host_managed && (net->ip6 == NULL || strcmp(net->ip6, "dhcp") != 0))
             pb_lxc_net_set_host_managed(net, true);
     }
     enum atl_code code =

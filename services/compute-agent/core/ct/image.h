@@ -13,6 +13,7 @@ struct compute_ct_image {
     const char *config;  /* JSON text */
     const char **layers; /* member names, lowest layer first */
     size_t layer_count;
+    const char **diff_ids; /* the digest of each uncompressed layer, "sha256:HEX"; "": none is given */
 };
 
 /* Returns the text of an archive member, or NULL if it is missing or too large. */

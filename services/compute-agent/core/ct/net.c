@@ -20,14 +20,12 @@ static enum atl_code add_addresses(struct compute_ct_build *build, uint32_t inde
     bool managed = net->has_host_managed && net->host_managed;
     if (!managed && !compute_ct_unmanaged(build->config))
         return ATL_OK;
-    bool dhcp = (net->ip != NULL && strcmp(net->ip, "dhcp") == 0) ||
-                (net->ip6 != NULL && (strcmp(net->ip6, "dhcp") == 0 || strcmp(net->ip6, "auto") == 0));
-    if (managed && dhcp) {
-        char field[16];
-        (void)atl_copy(field, sizeof field, atl_arena_format(build->arena, "net%" PRIu32, index));
-        return atl_fail(build->err, ATL_E_UNIMPLEMENTED, field,
-                        "host-managed: the host can set only static addresses; use ip=ADDRESS/BITS");
-    }
+    /* With ip6=auto, the kernel configures the interface. */
+    if (managed && net->ip6 != NULL && strcmp(net->ip6, "dhcp") == 0)
+        return atl_fail(build->err, ATL_E_UNIMPLEMENTED, atl_arena_format(build->arena, "net%" PRIu32, index),
+                        "host-managed: the host has no DHCPv6 client; use ip6=auto or ip6=ADDRESS/BITS");
+    if (managed && net->ip != NULL && strcmp(net->ip, "dhcp") == 0)
+        build->plan.dhcp[build->plan.dhcp_count++] = net->name;
     if (is_address(net->ip)) {
         add_net_key(build, index, "ipv4.address", net->ip);
         if (net->gw != NULL)
@@ -79,6 +77,7 @@ static enum atl_code add_net(struct compute_ct_build *build, uint32_t index, con
 enum atl_code compute_ct_build_net(struct compute_ct_build *build)
 {
     const Atoll__Lxc__V1__Config *config = build->config;
+    build->plan.dhcp = atl_arena_array(build->arena, char *, config->n_net + 1);
     if (config->n_net == 0)
         compute_ct_add(build, "lxc.net.0.type", "empty");
     for (size_t i = 0; i < config->n_net; i++) {

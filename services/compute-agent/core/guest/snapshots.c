@@ -73,9 +73,9 @@ static const char *unused_key(const struct compute_snapshots *file, unsigned int
 struct atl_section compute_snapshots_copy_settings(const struct compute_snapshots *file,
                                                    const struct atl_section *section)
 {
-    static const char *const dropped[] = {"description",    "lock",       "parent",
-                                          "snaptime",       "snapstate",  "vmstate",
-                                          "runningmachine", "runningcpu", "vmstate-digest"};
+    static const char *const dropped[] = {
+        "description", "lock",           "parent",     "snaptime",       "snapstate",
+        "vmstate",     "runningmachine", "runningcpu", "vmstate-digest", "running-nets-host-mtu"};
     struct atl_section copy = {.name = "", .unknown_count = section->unknown_count};
     size_t size = protobuf_c_message_get_packed_size(section->message);
     uint8_t *bytes = atl_arena_alloc(file->arena, size + 1);

@@ -7,6 +7,21 @@
 
 #include "pure/number.h"
 
+bool compute_is_arm(const Atoll__Qemu__V1__Config *config)
+{
+    return config->arch != NULL && strcmp(config->arch, "aarch64") == 0;
+}
+
+const char *compute_emulator(const Atoll__Qemu__V1__Config *config)
+{
+    return compute_is_arm(config) ? "/usr/bin/qemu-system-aarch64" : "/usr/bin/qemu-system-x86_64";
+}
+
+bool compute_has_pcie(const Atoll__Qemu__V1__Config *config)
+{
+    return compute_is_q35(config) || compute_is_arm(config);
+}
+
 bool compute_is_q35(const Atoll__Qemu__V1__Config *config)
 {
     const char *type = config->machine != NULL ? config->machine->type : NULL;
@@ -62,7 +77,7 @@ bool compute_hotplug_has(const Atoll__Qemu__V1__Config *config, const char *kind
 bool compute_uses_kvm(const Atoll__Qemu__V1__Config *config, const struct compute_machine *machine)
 {
     bool is_enabled = !config->has_kvm || config->kvm;
-    return is_enabled && strcmp(machine->accel, "kvm") == 0;
+    return is_enabled && !compute_is_arm(config) && strcmp(machine->accel, "kvm") == 0;
 }
 
 const char *compute_url_decode(const char *text, struct atl_arena *arena)

@@ -129,6 +129,8 @@ static void check_nets(const Atoll__Qemu__V1__Config *config, struct atl_errors 
                            "mtu must be 1 (use the MTU of the bridge) or between 576 and 65520");
         if (net->has_queues && net->queues > 1 && !virtio)
             atl_errors_add(errors, name, "queues requires the model virtio");
+        if (net->host_tunnel && !virtio)
+            atl_errors_add(errors, name, "host-tunnel requires the model virtio");
         unsigned int first = 0;
         if (net->macaddr != NULL && sscanf(net->macaddr, "%2x", &first) == 1 && (first & 1) != 0)
             atl_errors_add(errors, name, "'%s' is a multicast address; use a unicast address", net->macaddr);

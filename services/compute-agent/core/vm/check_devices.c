@@ -90,6 +90,19 @@ static void check_platform(const Atoll__Qemu__V1__Config *config, struct atl_err
                   "hugepages", "the memory must be a multiple of the page size");
 }
 
+static void check_arm(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena,
+                      struct atl_errors *errors)
+{
+    const char *type = config->machine != NULL ? config->machine->type : NULL;
+    reject_if(errors, type != NULL && strncmp(type, "virt", 4) != 0, "machine",
+              "arch=aarch64 needs the type virt");
+    reject_if(errors, config->bios != NULL && strcmp(config->bios, "ovmf") != 0, "bios",
+              "arch=aarch64 needs ovmf");
+    for (size_t i = 0; i < config->n_ide; i++)
+        atl_errors_add(errors, atl_arena_format(arena, "ide%" PRIu32, config->ide[i]->index),
+                       "arch=aarch64 has no IDE bus; use scsi");
+}
+
 void compute_config_check_devices(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -100,4 +113,6 @@ void compute_config_check_devices(const Atoll__Qemu__V1__Config *config, struct 
             check_state_disk(&drives[i], errors);
     check_slots(config, &arena, errors);
     check_platform(config, errors);
+    if (compute_is_arm(config))
+        check_arm(config, &arena, errors);
 }

@@ -79,7 +79,7 @@ static const char *machine_type(const struct compute_guest *guest)
 {
     const Atoll__Qemu__V1__Machine *machine = guest->config->machine;
     if (machine == NULL || machine->type == NULL)
-        return "pc";
+        return compute_is_arm(guest->config) ? "virt" : "pc";
     const char *type = machine->type;
     size_t length = strcspn(type, "+");
     const char *pxe = strstr(type, ".pxe");
@@ -93,7 +93,7 @@ static void domain_os(const struct compute_guest *guest, struct compute_xml *xml
     const Atoll__Qemu__V1__Config *config = guest->config;
     compute_xml_begin(xml, "os");
     compute_xml_begin(xml, "type");
-    compute_xml_attr(xml, "arch", "x86_64");
+    compute_xml_attr(xml, "arch", compute_is_arm(config) ? "aarch64" : "x86_64");
     compute_xml_attr(xml, "machine", machine_type(guest));
     compute_xml_text(xml, "hvm");
     compute_xml_end(xml);
@@ -153,7 +153,7 @@ static void domain_vcpu(const struct compute_guest *guest, struct compute_xml *x
 static void pci_ports(const struct compute_guest *guest, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Config *config = guest->config;
-    if (!compute_is_q35(config))
+    if (!compute_has_pcie(config))
         return;
     bool hotplug = compute_hotplug_has(config, "disk") || compute_hotplug_has(config, "network");
     /* Each configured device needs a port. Controllers, console channel, balloon etc. need five more. */
@@ -269,20 +269,30 @@ static const char *next_word(const char **at, struct atl_arena *arena)
     return word;
 }
 
-static bool has_cpuid_level(const struct compute_guest *guest)
+/* Returns the arguments for properties of the processor that libvirt has no element for; "": none. */
+static const char *cpu_args(const struct compute_guest *guest)
 {
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
-    return cpu != NULL && cpu->has_level;
+    const char *args = "";
+    if (cpu != NULL && cpu->has_level)
+        args = atl_arena_format(guest->arena, "-global x86_64-cpu.level=%" PRId64 " ", cpu->level);
+    if (cpu != NULL && cpu->has_guest_phys_bits)
+        args = atl_arena_format(guest->arena, "%s-global x86_64-cpu.guest-phys-bits=%" PRId64 " ", args,
+                                cpu->guest_phys_bits);
+    return args;
+}
+
+static bool has_args(const struct compute_guest *guest)
+{
+    return guest->config->args != NULL || cpu_args(guest)[0] != '\0';
 }
 
 static void domain_args(const struct compute_guest *guest, struct compute_xml *xml)
 {
-    if (guest->config->args == NULL && !has_cpuid_level(guest))
+    if (!has_args(guest))
         return;
-    const char *at = guest->config->args != NULL ? guest->config->args : "";
-    if (has_cpuid_level(guest)) /* libvirt has no element for it */
-        at = atl_arena_format(guest->arena, "-global x86_64-cpu.level=%" PRId64 " %s",
-                              compute_guest_cpu(guest)->level, at);
+    const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest),
+                                      guest->config->args != NULL ? guest->config->args : "");
     compute_xml_begin(xml, "qemu:commandline");
     for (const char *word = next_word(&at, guest->arena); word != NULL; word = next_word(&at, guest->arena))
         compute_xml_empty(xml, "qemu:arg", "value", word, NULL);
@@ -300,11 +310,11 @@ void compute_domain_xml(const struct compute_guest *guest, struct compute_xml *x
     domain_uuid(guest, uuid);
     compute_xml_begin(xml, "domain");
     compute_xml_attr(xml, "type", compute_uses_kvm(config, guest->machine) ? "kvm" : "qemu");
-    if (config->args != NULL || has_cpuid_level(guest) || compute_needs_overrides(guest))
+    if (has_args(guest) || compute_needs_overrides(guest))
         compute_xml_attr(xml, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
     compute_xml_element(xml, "name", name);
     compute_xml_element(xml, "uuid", uuid);
-    if (config->vmgenid != NULL && strlen(config->vmgenid) == NAMED_UUID - 1)
+    if (config->vmgenid != NULL && strlen(config->vmgenid) == NAMED_UUID - 1 && !compute_is_arm(config))
         compute_xml_element(xml, "genid", config->vmgenid);
     compute_xml_element(xml, "title", config->name);
     compute_xml_begin(xml, "memory");

@@ -82,8 +82,10 @@ void compute_dimm_xml(uint64_t below_mib, uint64_t size_mib, struct compute_xml 
 /* The memory of a running domain in MiB, and the start of its highest module; 0: it has none. */
 uint64_t compute_domain_memory_mib(const char *xml);
 uint64_t compute_domain_top_dimm(const char *xml);
+/* The number of plugged processors of a running domain; 0: unknown. */
+uint64_t compute_domain_vcpus(const char *xml);
 
-/* The files of the package ovmf that the configuration needs. */
+/* The files of the package ovmf or qemu-efi-aarch64 that the configuration needs. */
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars);
 bool compute_has_spice(const Atoll__Qemu__V1__Config *config);
 bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config);
@@ -101,6 +103,12 @@ bool compute_domain_has(const char *xml, const char *name);
 /* The position of the device in the boot order of that domain, from 1; 0: none. */
 uint32_t compute_domain_boot(const char *xml, const char *name);
 
+/* Sets the MTUs that "net0=1400,net1=0" names; 0 removes one. Errors: ATL_E_INVALID for nets-host-mtu. */
+ATL_MUST_CHECK enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *list,
+                                                  struct atl_error *err);
+/* Returns such a list for the virtio interfaces of a running domain, or NULL if it has none. */
+char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena);
+
 /* The name libvirt gives a drive in its statistics ("sda"); size: 8 bytes. */
 void compute_disk_target(const Atoll__Qemu__V1__Config *config, enum compute_bus bus, uint32_t index,
                          char target[8]);
@@ -117,6 +125,9 @@ const char *compute_boot_default(const Atoll__Qemu__V1__Config *config, struct a
 
 /* Configuration values with their defaults applied. */
 bool compute_is_q35(const Atoll__Qemu__V1__Config *config);
+bool compute_is_arm(const Atoll__Qemu__V1__Config *config);
+bool compute_has_pcie(const Atoll__Qemu__V1__Config *config);
+const char *compute_emulator(const Atoll__Qemu__V1__Config *config); /* the path of QEMU */
 bool compute_is_windows(const Atoll__Qemu__V1__Config *config);
 uint32_t compute_vcpus_max(const Atoll__Qemu__V1__Config *config);
 uint32_t compute_vcpus_now(const Atoll__Qemu__V1__Config *config);

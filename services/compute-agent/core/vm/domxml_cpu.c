@@ -161,7 +161,9 @@ void compute_xml_cpu(const struct compute_guest *guest, struct compute_xml *xml)
     const Atoll__Qemu__V1__Config *config = guest->config;
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
     bool kvm = compute_uses_kvm(config, guest->machine);
-    const char *type = cpu != NULL && cpu->cputype != NULL ? cpu->cputype : "kvm64";
+    const char *type = compute_is_arm(config) ? "cortex-a57" : "kvm64";
+    if (cpu != NULL && cpu->cputype != NULL)
+        type = cpu->cputype;
     const struct cpu_level *level = cpu_level(type);
     compute_xml_begin(xml, "cpu");
     if (strcmp(type, "host") == 0 && kvm) {
@@ -224,7 +226,10 @@ void compute_xml_features(const struct compute_guest *guest, struct compute_xml 
     compute_xml_begin(xml, "features");
     if (!config->has_acpi || config->acpi)
         compute_xml_empty(xml, "acpi", NULL);
-    compute_xml_empty(xml, "apic", NULL);
+    if (compute_is_arm(config)) /* version 2 supports only 8 processors */
+        compute_xml_empty(xml, "gic", "version", "3", NULL);
+    else
+        compute_xml_empty(xml, "apic", NULL);
     if (kvm && compute_is_windows(config))
         features_hyperv(guest, xml);
     compute_xml_platform_features(guest, xml);
@@ -279,7 +284,7 @@ void compute_xml_clock(const struct compute_guest *guest, struct compute_xml *xm
     }
     if (windows || (config->has_tdf && config->tdf))
         compute_xml_empty(xml, "timer", "name", "rtc", "tickpolicy", "catchup", NULL);
-    if (windows)
+    if (windows && !compute_is_arm(config))
         compute_xml_empty(xml, "timer", "name", "hpet", "present", "no", NULL);
     if (windows && compute_uses_kvm(config, guest->machine))
         compute_xml_empty(xml, "timer", "name", "hypervclock", "present", "yes", NULL);

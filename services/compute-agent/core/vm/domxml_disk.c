@@ -21,7 +21,9 @@ static const struct {
 
 static const char *scsi_hardware(const Atoll__Qemu__V1__Config *config)
 {
-    return config->scsihw != NULL ? config->scsihw : "lsi";
+    if (config->scsihw != NULL)
+        return config->scsihw;
+    return compute_is_arm(config) ? "virtio-scsi-pci" : "lsi";
 }
 
 static const char *scsi_model(const Atoll__Qemu__V1__Config *config)

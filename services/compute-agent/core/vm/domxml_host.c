@@ -231,6 +231,12 @@ static bool override_devices(const struct compute_guest *guest, struct compute_x
         const char *alias = slot_name(guest, "ua-hostpci", config->hostpci[i]->index);
         any = override_device(alias, properties, ATL_COUNT(properties), xml) || any;
     }
+    for (size_t i = 0; i < config->n_net; i++) {
+        const Atoll__Qemu__V1__Net *net = config->net[i]->value;
+        const struct property tunnel = {"host_tunnel", "bool",
+                                        net != NULL && net->host_tunnel ? "true" : NULL};
+        any = override_device(slot_name(guest, "ua-net", config->net[i]->index), &tunnel, 1, xml) || any;
+    }
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(config, guest->arena, &count);
     for (size_t i = 0; i < count; i++) {

@@ -82,3 +82,32 @@ uint64_t compute_domain_top_dimm(const char *xml)
     }
     return top;
 }
+
+uint64_t compute_domain_vcpus(const char *xml)
+{
+    static const char attribute[] = " current='";
+    const char *at = strstr(xml, "<vcpu ");
+    const char *end = at != NULL ? strchr(at, '>') : NULL;
+    if (end == NULL)
+        return 0;
+    const char *current = strstr(at, attribute);
+    return strtoull(current != NULL && current < end ? current + strlen(attribute) : end + 1, NULL, 10);
+}
+
+char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena)
+{
+    static const char alias[] = "<alias name='ua-net";
+    static const char size[] = "<mtu size='";
+    char *list = NULL;
+    for (const char *at = strstr(xml, "<interface "); at != NULL; at = strstr(at + 1, "<interface ")) {
+        const char *end = strstr(at, "</interface>");
+        const char *element = atl_arena_strndup(arena, at, end != NULL ? (size_t)(end - at) : 0);
+        const char *name = strstr(element, alias);
+        const char *mtu = strstr(element, size);
+        if (name != NULL && strstr(element, "<model type='virtio'") != NULL)
+            list = atl_arena_format(arena, "%s%snet%lu=%lu", list != NULL ? list : "",
+                                    list != NULL ? "," : "", strtoul(name + strlen(alias), NULL, 10),
+                                    mtu != NULL ? strtoul(mtu + strlen(size), NULL, 10) : 0);
+    }
+    return list;
+}

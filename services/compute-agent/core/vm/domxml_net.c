@@ -128,6 +128,27 @@ void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml
     }
 }
 
+enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *list, struct atl_error *err)
+{
+    static const char field[] = "nets-host-mtu";
+    for (const char *at = strstr(list, "net"); at != NULL; at = strstr(at + 1, "net")) {
+        char *end = NULL;
+        unsigned long index = strtoul(at + 3, &end, 10);
+        unsigned long mtu = *end == '=' ? strtoul(end + 1, NULL, 10) : 0;
+        Atoll__Qemu__V1__Net *net = NULL;
+        for (size_t i = 0; i < config->n_net; i++)
+            net = config->net[i]->index == index ? config->net[i]->value : net;
+        if (net == NULL || strcmp(net_model(net->model), "virtio") != 0)
+            return atl_fail(err, ATL_E_INVALID, field, "%s: net%lu is not a virtio interface", field, index);
+        if (mtu != 0 && (mtu < 576 || mtu > 65520))
+            return atl_fail(err, ATL_E_INVALID, field, "%s: an MTU must be 0 or between 576 and 65520",
+                            field);
+        net->has_mtu = mtu != 0;
+        net->mtu = (int64_t)mtu;
+    }
+    return ATL_OK;
+}
+
 /* --- consoles ---------------------------------------------------------------------------------------------
  */
 
@@ -174,9 +195,12 @@ static void video_memory(int64_t desired_mib, bool qxl, struct compute_xml *xml)
     compute_xml_attr_uint(xml, qxl ? "vgamem" : "vram", mib * 1024);
 }
 
-static void write_video(const Atoll__Qemu__V1__Vga *vga, struct compute_xml *xml)
+static void write_video(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
-    const char *type = vga != NULL && vga->type != NULL ? vga->type : "std";
+    const Atoll__Qemu__V1__Vga *vga = config->vga;
+    const char *type = compute_is_arm(config) ? "virtio" : "std";
+    if (vga != NULL && vga->type != NULL)
+        type = vga->type;
     const char *model = "none"; /* also for serialN, where the display is the serial port */
     unsigned int heads = 0;
     for (size_t i = 0; i < ATL_COUNT(video_models); i++) {
@@ -208,8 +232,8 @@ static bool has_screen(const Atoll__Qemu__V1__Config *config)
 /* The password has expired, so nobody can connect until a console session sets a new one. */
 static void write_spice(const struct compute_guest *guest, struct compute_xml *xml)
 {
-    const Atoll__Qemu__V1__Vga *vga = guest->config->vga;
-    if (vga == NULL || vga->type == NULL || strncmp(vga->type, "qxl", 3) != 0)
+    const Atoll__Qemu__V1__SpiceEnhancements *extras = guest->config->spice_enhancements;
+    if (!compute_has_spice(guest->config))
         return;
     compute_xml_begin(xml, "graphics");
     compute_xml_attr(xml, "type", "spice");
@@ -217,10 +241,49 @@ static void write_spice(const struct compute_guest *guest, struct compute_xml *x
     compute_xml_attr(xml, "passwdValidTo", "1970-01-01T00:00:01");
     compute_xml_empty(xml, "listen", "type", "socket", "socket",
                       atl_arena_format(guest->arena, "%s/spice.sock", guest->machine->run_dir), NULL);
+    if (extras != NULL && extras->videostreaming != NULL)
+        compute_xml_empty(xml, "streaming", "mode", extras->videostreaming, NULL);
     compute_xml_end(xml);
+    if (extras == NULL || !extras->foldersharing)
+        return;
     compute_xml_begin(xml, "channel");
-    compute_xml_attr(xml, "type", "spicevmc");
+    compute_xml_attr(xml, "type", "spiceport");
+    compute_xml_empty(xml, "source", "channel", "org.spice-space.webdav.0", NULL);
+    compute_xml_empty(xml, "target", "type", "virtio", "name", "org.spice-space.webdav.0", NULL);
+    compute_xml_end(xml);
+}
+
+/* The guest's SPICE agent talks to the SPICE client or, with clipboard=vnc, to QEMU's VNC server. */
+static void write_agent_channel(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+{
+    bool for_vnc = config->vga != NULL && config->vga->clipboard != NULL;
+    if (!for_vnc && !compute_has_spice(config))
+        return;
+    compute_xml_begin(xml, "channel");
+    compute_xml_attr(xml, "type", for_vnc ? "qemu-vdagent" : "spicevmc");
+    if (for_vnc) {
+        compute_xml_begin(xml, "source");
+        compute_xml_empty(xml, "clipboard", "copypaste", "yes", NULL);
+        compute_xml_end(xml);
+    }
     compute_xml_empty(xml, "target", "type", "virtio", "name", "com.redhat.spice.0", NULL);
+    compute_xml_end(xml);
+}
+
+static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+{
+    bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
+    bool keyboard = compute_is_arm(config) && has_screen(config); /* the machine has no PS/2 ports */
+    if (tablet)
+        compute_xml_empty(xml, "input", "type", "tablet", "bus", "usb", NULL);
+    if (keyboard)
+        compute_xml_empty(xml, "input", "type", "keyboard", "bus", "usb", NULL);
+    compute_xml_begin(xml, "controller");
+    compute_xml_attr(xml, "type", "usb");
+    compute_xml_attr(xml, "index", "0");
+    const char *usb_model = compute_has_pcie(config) || config->n_usb > 0 ? "qemu-xhci" : "piix3-uhci";
+    compute_xml_attr(xml, "model", tablet || keyboard || config->n_usb > 0 ? usb_model : "none");
+    compute_xml_attr(xml, "ports", config->n_usb > 0 ? "15" : NULL);
     compute_xml_end(xml);
 }
 
@@ -241,16 +304,8 @@ void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml 
         if (config->vga != NULL && config->vga->type != NULL && strcmp(config->vga->type, "virtio-gl") == 0)
             compute_xml_empty(xml, "graphics", "type", "egl-headless", NULL);
         write_spice(guest, xml);
+        write_agent_channel(config, xml);
     }
-    bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
-    if (tablet)
-        compute_xml_empty(xml, "input", "type", "tablet", "bus", "usb", NULL);
-    compute_xml_begin(xml, "controller");
-    compute_xml_attr(xml, "type", "usb");
-    compute_xml_attr(xml, "index", "0");
-    const char *usb_model = compute_is_q35(config) || config->n_usb > 0 ? "qemu-xhci" : "piix3-uhci";
-    compute_xml_attr(xml, "model", tablet || config->n_usb > 0 ? usb_model : "none");
-    compute_xml_attr(xml, "ports", config->n_usb > 0 ? "15" : NULL);
-    compute_xml_end(xml);
-    write_video(config->vga, xml);
+    write_usb(config, xml);
+    write_video(config, xml);
 }

@@ -23,7 +23,7 @@ const struct compute_volume *compute_machine_volume(const struct compute_machine
 
 bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config)
 {
-    return text_is(config->bios, "ovmf");
+    return text_is(config->bios, "ovmf") || compute_is_arm(config);
 }
 
 /* Debian's firmware for secure boot needs the system management mode of q35. */
@@ -35,6 +35,11 @@ bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config)
 
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars)
 {
+    if (compute_is_arm(config)) {
+        *ret_code = "/usr/share/AAVMF/AAVMF_CODE.fd";
+        *ret_vars = "/usr/share/AAVMF/AAVMF_VARS.fd";
+        return;
+    }
     bool small = config->efidisk0 != NULL && !text_is(config->efidisk0->efitype, "4m");
     *ret_code = small ? "/usr/share/OVMF/OVMF_CODE.fd" : "/usr/share/OVMF/OVMF_CODE_4M.fd";
     *ret_vars = small ? "/usr/share/OVMF/OVMF_VARS.fd" : "/usr/share/OVMF/OVMF_VARS_4M.fd";

@@ -105,6 +105,8 @@ uint64_t compute_state_disk_bytes(const Atoll__Qemu__V1__Config *config, const c
 {
     if (strcmp(name, "tpmstate0") == 0)
         return UINT64_C(4) << 20;
+    if (config->arch != NULL && strcmp(config->arch, "aarch64") == 0)
+        return UINT64_C(64) << 20;
     const char *type = config->efidisk0->efitype;
     return (type != NULL && strcmp(type, "4m") == 0 ? UINT64_C(528) : UINT64_C(128)) << 10;
 }

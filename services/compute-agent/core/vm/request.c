@@ -182,6 +182,8 @@ static void warn_about_devices(struct warnings *warnings, const Atoll__Qemu__V1_
         warn_if(warnings, efi->ms_cert != NULL && !text_equals(efi->ms_cert, "2011"), "efidisk0",
                 "ms-cert has no effect: the package ovmf determines the certificates");
     }
+    warn_if(warnings, set->spice_enhancements != NULL && !compute_has_spice(whole), "spice_enhancements",
+            "has no effect without a SPICE display");
     warn_if(warnings, set->keephugepages, "keephugepages", "has no effect: huge pages always stay reserved");
     warn_if(warnings,
             set->audio0 != NULL && !text_equals(set->audio0->driver, "none") && !compute_has_spice(whole),

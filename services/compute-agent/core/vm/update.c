@@ -360,10 +360,10 @@ static bool hot_net(const struct update *update, const char *name, const Atoll__
         return false;
     if (now == NULL || old == NULL) {
         *ret_kind = now != NULL ? COMPUTE_HOT_NET_ADD : COMPUTE_HOT_NET_REMOVE;
-        return true;
+        return now == NULL || !now->host_tunnel; /* libvirt passes that property only at the start */
     }
     bool device = same_text(old->model, now->model) && same_text(old->macaddr, now->macaddr) &&
-                  old->mtu == now->mtu && old->queues == now->queues;
+                  old->mtu == now->mtu && old->queues == now->queues && old->host_tunnel == now->host_tunnel;
     *ret_kind = COMPUTE_HOT_NET_CHANGE;
     return device && (old->bridge != NULL) == (now->bridge != NULL);
 }
@@ -478,6 +478,66 @@ static void finish_deletions(struct update *update, const char *names)
     }
 }
 
+static bool shrinks_memory(const struct compute_file *file)
+{
+    return compute_can_hotplug_memory(file->main->config) &&
+           compute_memory_mib(compute_config_next(file, file->arena)) <
+               compute_memory_mib(file->main->config);
+}
+
+static bool shrinks_vcpus(const struct compute_file *file)
+{
+    const Atoll__Qemu__V1__Config *pending = file->pending->config;
+    return compute_hotplug_has(file->main->config, "cpu") && pending->has_vcpus &&
+           pending->vcpus < compute_vcpus_now(file->main->config);
+}
+
+/* These two return the amount that the domain has left, or 0 if it has released nothing. */
+static uint64_t shrunk_memory_mib(const struct compute_file *file, const char *domain)
+{
+    uint64_t mib = compute_domain_memory_mib(domain);
+    return shrinks_memory(file) && mib < compute_memory_mib(file->main->config) ? mib : 0;
+}
+
+static uint64_t shrunk_vcpus(const struct compute_file *file, const char *domain)
+{
+    uint64_t count = compute_domain_vcpus(domain);
+    return shrinks_vcpus(file) && count < compute_vcpus_now(file->main->config) ? count : 0;
+}
+
+bool compute_is_shrinking(const struct compute_file *file)
+{
+    return shrinks_memory(file) || shrinks_vcpus(file);
+}
+
+bool compute_has_shrunk(const struct compute_file *file, const char *domain)
+{
+    return shrunk_memory_mib(file, domain) > 0 || shrunk_vcpus(file, domain) > 0;
+}
+
+/* Records what the guest has released. Only the agent's empty change asks the guest for the rest. */
+static void follow_domain(struct update *update, const char *name, uint64_t amount)
+{
+    struct atl_arena *arena = update->file->arena;
+    const struct compute_change *change = update->change;
+    if (amount == 0 || compute_setting_set(update->main, name, atl_arena_format(arena, "%" PRIu64, amount),
+                                           arena, NULL) != ATL_OK)
+        return;
+    const struct compute_setting wanted = {name, compute_setting_get(update->pending, name, arena)};
+    size_t count = 0;
+    if (change->set != NULL)
+        (void)compute_settings(change->set, arena, &count);
+    bool is_empty = count == 0 && change->remove == NULL && change->revert == NULL;
+    if (wanted.value != NULL && (is_empty || !affects_guest(update, name, wanted.value)))
+        apply_setting(update, &wanted);
+}
+
+static void finish_shrinking(struct update *update)
+{
+    follow_domain(update, "memory", shrunk_memory_mib(update->file, update->change->domain));
+    follow_domain(update, "vcpus", shrunk_vcpus(update->file, update->change->domain));
+}
+
 void compute_pending_apply(struct compute_file *file, uint32_t vmid, struct compute_update_plan *plan)
 {
     struct update update = {.vmid = vmid,
@@ -529,6 +589,9 @@ static enum atl_code for_names(struct update *update, const char *field, const c
     const char *at = list != NULL ? list : "";
     for (const char *name = NULL; (name = next_name(&at, update->file->arena)) != NULL;) {
         if (strcmp(field, "delete") == 0 && strcmp(name, "lock") == 0) {
+            if (update->change->lock != NULL)
+                return atl_fail(err, ATL_E_INVALID, field,
+                                "you can't use '-lock' and '-delete lock' at the same time");
             update->file->main->state->lock = NULL;
             continue;
         }
@@ -598,8 +661,10 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
     const char *cloudinit = change->running && compute_hotplug_has(update.main, "cloudinit")
                                 ? compute_cloudinit_settings(update.main, file->arena)
                                 : NULL;
-    if (change->domain != NULL)
+    if (change->domain != NULL) {
         finish_deletions(&update, compute_released(compute_unplugging(file), change->domain, file->arena));
+        finish_shrinking(&update);
+    }
     enum atl_code code = for_names(&update, "revert", change->revert, revert_pending, err);
     if (!change->running && compute_pending_any(file))
         compute_pending_apply(file, change->vmid, plan);
@@ -612,6 +677,8 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
         change->set != NULL ? compute_settings(change->set, file->arena, &count) : NULL;
     for (size_t i = 0; i < count; i++)
         apply_setting(&update, &settings[i]);
+    if (change->lock != NULL)
+        file->main->state->lock = atl_arena_strdup(file->arena, change->lock);
     plan_cloudinit(&update, cloudinit);
     keep_named_volumes(file, plan);
     code = check_next(file, change->set != NULL && change->set->boot != NULL, errors);

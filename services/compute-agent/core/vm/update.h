@@ -12,6 +12,7 @@ struct compute_change {
     const Atoll__Qemu__V1__Config *set; /* may be NULL; new volumes must already exist */
     const char *remove;                 /* "net1,scsi2", or NULL */
     const char *revert;                 /* names whose pending change is dropped, or NULL */
+    const char *lock;                   /* the lock to set, or NULL */
     const char *cold;                   /* settings that must not be hotplugged, or NULL */
     const char *domain; /* the running domain before the change, as libvirt prints it; NULL: unknown */
     bool running;
@@ -71,6 +72,11 @@ bool compute_pending_any(const struct compute_file *file);
 const char *compute_unplugging(const struct compute_file *file);
 /* Returns the devices in `names` that the running domain no longer has. */
 const char *compute_released(const char *names, const char *domain, struct atl_arena *arena);
+
+/* Is a decrease of the processors or the memory pending, which the running guest may still follow? */
+bool compute_is_shrinking(const struct compute_file *file);
+/* Has the running domain given up processors or memory of such a decrease? */
+bool compute_has_shrunk(const struct compute_file *file, const char *domain);
 
 /* Records a detached volume in the next free unused[n] slot, unless it is already listed. */
 void compute_unused_add(Atoll__Qemu__V1__Config *config, const char *volid, struct atl_arena *arena);

@@ -24,6 +24,7 @@
 
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
+#include "io/fs.h"
 #include "pure/arena.h"
 
 struct setup_args {
@@ -107,13 +108,22 @@ static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pi
 enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err)
 {
     pid_t init = 0;
+    pid_t monitor = 0;
+    ATL_CLOSE_AT_EXIT int mknod_fd = -1;
+    ATL_CLOSE_AT_EXIT int dhcp_fd = -1;
     for (size_t i = 0; i < spec->n_cgroup; i++)
         compute_ct_cgroup_remove(spec->cgroup[i]);
-    enum atl_code code = prepare_root(spec, err);
+    enum atl_code code = compute_ct_mknod_fork(spec, &mknod_fd, err);
+    if (code == ATL_OK)
+        code = compute_ct_dhcp_fork(spec, &dhcp_fd, err);
+    if (code == ATL_OK)
+        code = prepare_root(spec, err);
     if (code == ATL_OK)
         code = start_with_liblxc(spec, &init, err);
     if (code == ATL_OK)
-        code = compute_ct_run_file(spec->folder, init, err);
+        code = compute_ct_run_file(spec->folder, init, &monitor, err);
+    compute_ct_companion_release(mknod_fd, monitor);
+    compute_ct_companion_release(dhcp_fd, monitor);
     for (size_t i = 0; code == ATL_OK && i < spec->n_link_down; i++)
         compute_ct_link_down(spec->link_down[i]);
     return code;

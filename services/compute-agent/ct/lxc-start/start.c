@@ -64,7 +64,7 @@ static bool read_process_stat(pid_t pid, pid_t *ret_parent, unsigned long long *
            (*ret_parent = parent) > 0;
 }
 
-enum atl_code compute_ct_run_file(const char *folder, pid_t init, struct atl_error *err)
+enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor, struct atl_error *err)
 {
     pid_t monitor = 0;
     pid_t above = 0;
@@ -80,6 +80,7 @@ enum atl_code compute_ct_run_file(const char *folder, pid_t init, struct atl_err
     enum atl_code code = atl_fs_replace(path, text, strlen(text), &options, err);
     if (code != ATL_OK)
         return code;
+    *ret_monitor = monitor;
     (void)fputs(text, stdout); /* informational; programs read the file */
     return ATL_OK;
 }

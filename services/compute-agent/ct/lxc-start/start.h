@@ -22,7 +22,28 @@ ATL_MUST_CHECK enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__St
 void compute_ct_cgroup_remove(const char *name);
 
 /* Writes FOLDER/run in one step and prints it. Errors: ATL_E_STATE the container has ended; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_ct_run_file(const char *folder, pid_t init, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor,
+                                                 struct atl_error *err);
+
+/*
+ * A companion is a process that serves one container until its monitor exits. Fork it before the volumes are
+ * mounted, so that it does not keep them busy. It waits for compute_ct_companion_release(), and then calls fn
+ * with a pidfd of the monitor. keep_fd (-1: none) becomes its descriptor COMPUTE_CT_COMPANION_FD.
+ */
+enum { COMPUTE_CT_COMPANION_FD = 3 };
+typedef void compute_ct_companion_fn(const Atoll__Lxc__V1__StartSpec *spec, int monitor_fd);
+ATL_MUST_CHECK enum atl_code compute_ct_companion_fork(const Atoll__Lxc__V1__StartSpec *spec,
+                                                       compute_ct_companion_fn *fn, int keep_fd, int *ret_fd,
+                                                       struct atl_error *err);
+/* fd: from compute_ct_companion_fork(), or -1. If the caller closes it without this call, the companion
+ * exits. */
+void compute_ct_companion_release(int fd, pid_t monitor);
+
+/* These fork the companions for features=mknod and host-managed DHCP, if the container needs them. */
+ATL_MUST_CHECK enum atl_code compute_ct_mknod_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
+                                                  struct atl_error *err);
 
 void compute_ct_link_down(const char *interface);
 

@@ -2,7 +2,10 @@
 #include "core/ct/image.h"
 
 #include <dirent.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 #include "core/ct/setup.h"
@@ -36,8 +39,48 @@ static struct archive *open_member(const char *name, unsigned int links)
     return NULL;
 }
 
+/* --- digests --- */
+
+/* Hashes the rest of the entry. expected: ALGORITHM, one separator, then the digest in hex. */
+static bool has_digest(struct archive *in, const char *expected)
+{
+    static char block[COMPUTE_CT_BLOCK_BYTES];
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    char hex[2 * EVP_MAX_MD_SIZE + 1];
+    unsigned int length = 0;
+    la_ssize_t size = 0;
+    bool is_sha256 = strncmp(expected, "sha256", 6) == 0;
+    if ((!is_sha256 && strncmp(expected, "sha512", 6) != 0) || expected[6] == '\0')
+        return false;
+    /* The root folder belongs to the image, so OpenSSL must not read its configuration file. */
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool ok =
+        context != NULL && EVP_DigestInit_ex(context, is_sha256 ? EVP_sha256() : EVP_sha512(), NULL) == 1;
+    while (ok && (size = archive_read_data(in, block, sizeof block)) > 0)
+        ok = EVP_DigestUpdate(context, block, (size_t)size) == 1;
+    ok = ok && size == 0 && EVP_DigestFinal_ex(context, digest, &length) == 1 &&
+         OPENSSL_buf2hexstr_ex(hex, sizeof hex, NULL, digest, length, '\0') == 1;
+    EVP_MD_CTX_free(context);
+    return ok && strcasecmp(hex, expected + 7) == 0;
+}
+
+static bool is_blob(const char *name)
+{
+    return strncmp(name, "blobs/", 6) == 0;
+}
+
+/* A blob is named after its digest. */
+static bool is_intact_blob(const char *name)
+{
+    COMPUTE_CT_ARCHIVE_AT_EXIT struct archive *in = open_member(name, 0);
+    return in != NULL && has_digest(in, name + 6);
+}
+
 static const char *read_member(const char *name, void *user)
 {
+    if (is_blob(name) && !is_intact_blob(name))
+        return NULL;
     COMPUTE_CT_ARCHIVE_AT_EXIT struct archive *in = open_member(name, 0);
     ATL_FREE_AT_EXIT char *text = atl_realloc(NULL, COMPUTE_CT_IMAGE_JSON_MAX);
     la_ssize_t size = in != NULL ? archive_read_data(in, text, COMPUTE_CT_IMAGE_JSON_MAX) : -1;
@@ -57,6 +100,27 @@ static la_ssize_t on_layer_read(struct archive *layer, void *user, const void **
         archive_set_error(layer, archive_errno(user), "the archive ends inside a layer");
     *ret_block = block;
     return size;
+}
+
+/* Older Docker archives have digests only for the uncompressed layers. */
+static bool matches_diff_id(const char *name, const char *diff_id)
+{
+    COMPUTE_CT_ARCHIVE_AT_EXIT struct archive *outer = open_member(name, 0);
+    COMPUTE_CT_ARCHIVE_AT_EXIT struct archive *plain = archive_read_new();
+    struct archive_entry *entry = NULL;
+    return outer != NULL && plain != NULL && archive_read_support_filter_gzip(plain) == ARCHIVE_OK &&
+           archive_read_support_filter_zstd(plain) == ARCHIVE_OK &&
+           archive_read_support_format_raw(plain) == ARCHIVE_OK &&
+           archive_read_open(plain, outer, NULL, on_layer_read, NULL) == ARCHIVE_OK &&
+           archive_read_next_header(plain, &entry) == ARCHIVE_OK && has_digest(plain, diff_id);
+}
+
+static enum atl_code verify_layer(const char *name, const char *diff_id, struct atl_error *err)
+{
+    if (is_blob(name) ? is_intact_blob(name) : diff_id[0] == '\0' || matches_diff_id(name, diff_id))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, "ostemplate",
+                    "the layer '%.100s' is missing or does not match its digest", name);
 }
 
 static void empty_folder(const char *path)
@@ -113,6 +177,8 @@ const char *compute_ct_extract_image(struct compute_ct_unpack *unpack, struct at
     const char *arch = unpack->spec->arch != NULL ? unpack->spec->arch : "amd64";
     enum atl_code code = compute_ct_image_find(arch, read_member, arena, arena, &image, err);
     unpack->is_layer = true;
+    for (size_t i = 0; code == ATL_OK && i < image.layer_count; i++)
+        code = verify_layer(image.layers[i], image.diff_ids[i], err);
     for (size_t i = 0; code == ATL_OK && i < image.layer_count; i++) {
         if (i > 0)
             code = read_layer(unpack, image.layers[i], true, err);

@@ -4,6 +4,7 @@
 
 #include "atoll/hardware/v1/hardware.msg.h"
 #include "core/hardware/names.h"
+#include "guest/index.h"
 #include "io/process.h"
 #include "vm/hardware/hardware.h"
 #include "vm/vm.h"
@@ -170,9 +171,9 @@ static void get_migration(struct atl_request *request, const ProtobufCMessage *i
 }
 
 static const struct atl_handler handlers[] = {
-    {"CapabilitiesIndex", compute_vm_index},
-    {"QemuIndex", compute_vm_index},
-    {"ClusterIndex", compute_vm_index},
+    {"CapabilitiesIndex", compute_guest_rpc_index},
+    {"QemuIndex", compute_guest_rpc_index},
+    {"ClusterIndex", compute_guest_rpc_index},
     {"ListCpus", list_cpus},
     {"ListCpuFlags", list_flags},
     {"ListClusterCpuFlags", list_flags},

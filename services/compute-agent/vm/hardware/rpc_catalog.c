@@ -5,6 +5,7 @@
 #include "atoll/hardware/v1/hardware.msg.h"
 #include "atoll/mapping/v1/mapping.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "guest/index.h"
 #include "tree/edit.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
@@ -335,12 +336,23 @@ static void get_entry(struct atl_request *request, const ProtobufCMessage *input
 }
 
 static const struct atl_handler mapping_handlers[] = {
-    {"Index", compute_vm_index}, {"Check", check_mappings},   {"ListPci", list_mappings},
-    {"GetPci", get_entry},       {"CreatePci", change_entry}, {"UpdatePci", change_entry},
-    {"DeletePci", change_entry}, {"ListUsb", list_mappings},  {"GetUsb", get_entry},
-    {"CreateUsb", change_entry}, {"UpdateUsb", change_entry}, {"DeleteUsb", change_entry},
-    {"ListDir", list_mappings},  {"GetDir", get_entry},       {"CreateDir", change_entry},
-    {"UpdateDir", change_entry}, {"DeleteDir", change_entry},
+    {"Index", compute_guest_rpc_index},
+    {"Check", check_mappings},
+    {"ListPci", list_mappings},
+    {"GetPci", get_entry},
+    {"CreatePci", change_entry},
+    {"UpdatePci", change_entry},
+    {"DeletePci", change_entry},
+    {"ListUsb", list_mappings},
+    {"GetUsb", get_entry},
+    {"CreateUsb", change_entry},
+    {"UpdateUsb", change_entry},
+    {"DeleteUsb", change_entry},
+    {"ListDir", list_mappings},
+    {"GetDir", get_entry},
+    {"CreateDir", change_entry},
+    {"UpdateDir", change_entry},
+    {"DeleteDir", change_entry},
 };
 
 static const struct atl_handler model_handlers[] = {

@@ -1,0 +1,90 @@
+/*
+ * Host-managed DHCP. A companion runs udhcpc for each interface in the container's network namespace, as the
+ * user nobody, and starts the clients again when the container reboots. The container cannot see them.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <lxc/lxccontainer.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ct/lxc-start/start.h"
+#include "io/fs.h"
+
+enum { CLIENTS_MAX = 32, RETRY_MS = 200, SCRIPT_FD = 9 /* udhcpc overwrites 3 and 4 */ };
+
+#define CAPABILITIES "-all,+net_admin,+net_raw,+net_bind_service"
+
+/* The clients pass each lease to this script. */
+static const char script[] =
+    "#!/bin/sh\n"
+    "case $1 in deconfig | bound | renew) ;; *) exit 0 ;; esac\n"
+    "[ \"$1\" = renew ] || ip -4 address flush dev \"$interface\"\n"
+    "[ -z \"$ip\" ] || ip address replace \"$ip/${mask:-32}\" dev \"$interface\"\n"
+    "[ -z \"$router\" ] || ip route replace default via \"${router%% *}\" dev \"$interface\" onlink\n";
+
+ATL_NORETURN static void client_main(const char *interface, int init_fd)
+{
+    const char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d", SCRIPT_FD);
+    if (setns(init_fd, CLONE_NEWNET) == 0 && dup2(COMPUTE_CT_COMPANION_FD, SCRIPT_FD) >= 0)
+        (void)execle("/usr/bin/setpriv", "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
+                     "--inh-caps=" CAPABILITIES, "--ambient-caps=" CAPABILITIES, "--no-new-privs",
+                     "--pdeathsig=KILL", "busybox", "udhcpc", "-f", "-A", "3", "-i", interface, "-s", path,
+                     (char *)NULL, environment);
+    _exit(1);
+}
+
+/* Returns when init has exited. */
+static void run_clients(const Atoll__Lxc__V1__StartSpec *spec, int init_fd)
+{
+    pid_t pids[CLIENTS_MAX];
+    size_t count = spec->n_dhcp < CLIENTS_MAX ? spec->n_dhcp : CLIENTS_MAX;
+    struct pollfd init = {.fd = init_fd, .events = POLLIN};
+    for (size_t i = 0; i < count; i++) {
+        pids[i] = fork();
+        if (pids[i] == 0)
+            client_main(spec->dhcp[i], init_fd);
+    }
+    while (poll(&init, 1, -1) < 0 && errno == EINTR) {
+    }
+    for (size_t i = 0; i < count; i++)
+        if (pids[i] > 0 && kill(pids[i], SIGKILL) == 0)
+            (void)waitpid(pids[i], NULL, 0); /* only reaps it */
+}
+
+static void serve_container(const Atoll__Lxc__V1__StartSpec *spec, int monitor_fd)
+{
+    struct pollfd monitor = {.fd = monitor_fd, .events = POLLIN};
+    struct lxc_container *container = lxc_container_new(spec->name, spec->lxc_path);
+    if (container == NULL)
+        return;
+    do {
+        pid_t init = container->init_pid(container);
+        ATL_CLOSE_AT_EXIT int init_fd = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
+        if (init_fd >= 0 && poll(&monitor, 1, 0) == 0) /* otherwise init belongs to a later start */
+            run_clients(spec, init_fd);
+    } while (poll(&monitor, 1, RETRY_MS) == 0);
+    (void)lxc_container_put(container); /* the process ends anyway */
+}
+
+enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd, struct atl_error *err)
+{
+    if (spec->n_dhcp == 0)
+        return ATL_OK;
+    if (access("/bin/busybox", X_OK) != 0)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "%s: host-managed DHCP needs the Debian package busybox on this node", spec->dhcp[0]);
+    ATL_CLOSE_AT_EXIT int fd = memfd_create("dhcp-script", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0 || !atl_write_all(fd, script, strlen(script)) ||
+        fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot store the script of the DHCP client: %s",
+                        strerror(errno));
+    return compute_ct_companion_fork(spec, serve_container, fd, ret_fd, err);
+}

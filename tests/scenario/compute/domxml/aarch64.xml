@@ -1,0 +1,72 @@
+<domain type='qemu'>
+  <name>atoll-100</name>
+  <uuid>a7011000-0000-4000-8000-000000000100</uuid>
+  <title>g</title>
+  <memory unit='MiB'>512</memory>
+  <vcpu placement='static'>2</vcpu>
+  <os>
+    <type arch='aarch64' machine='virt'>hvm</type>
+    <loader readonly='yes' type='pflash'>/usr/share/AAVMF/AAVMF_CODE.fd</loader>
+    <nvram template='/usr/share/AAVMF/AAVMF_VARS.fd'>/run/atoll/qemu/100/efivars.fd</nvram>
+  </os>
+  <features>
+    <acpi/>
+    <gic version='3'/>
+  </features>
+  <cpu mode='custom' match='exact' check='none'>
+    <model>cortex-a57</model>
+    <topology sockets='1' dies='1' cores='2' threads='1'/>
+  </cpu>
+  <clock offset='utc'/>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <emulator>/usr/bin/qemu-system-aarch64</emulator>
+    <controller type='pci' index='0' model='pcie-root'/>
+    <controller type='pci' index='1' model='pcie-root-port'/>
+    <controller type='pci' index='2' model='pcie-root-port'/>
+    <controller type='pci' index='3' model='pcie-root-port'/>
+    <controller type='pci' index='4' model='pcie-root-port'/>
+    <controller type='pci' index='5' model='pcie-root-port'/>
+    <controller type='pci' index='6' model='pcie-root-port'/>
+    <controller type='pci' index='7' model='pcie-root-port'/>
+    <controller type='pci' index='8' model='pcie-root-port'/>
+    <controller type='pci' index='9' model='pcie-root-port'/>
+    <controller type='pci' index='10' model='pcie-root-port'/>
+    <controller type='pci' index='11' model='pcie-root-port'/>
+    <controller type='pci' index='12' model='pcie-root-port'/>
+    <controller type='pci' index='13' model='pcie-root-port'/>
+    <controller type='scsi' index='0' model='virtio-scsi'/>
+    <disk type='file' device='disk'>
+      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <source file='/srv/100/vm-100-disk-0.raw'/>
+      <target dev='sda' bus='scsi'/>
+      <boot order='1'/>
+      <alias name='ua-scsi0'/>
+      <address type='drive' controller='0' bus='0' target='0' unit='0'/>
+    </disk>
+    <interface type='bridge'>
+      <source bridge='vmbr0'/>
+      <target dev='tap100i0'/>
+      <mac address='BC:24:11:00:00:01'/>
+      <model type='virtio'/>
+      <boot order='2'/>
+      <alias name='ua-net0'/>
+    </interface>
+    <serial type='unix'>
+      <source mode='bind' path='/run/atoll/qemu/100/serial0.sock'/>
+      <target port='0'/>
+    </serial>
+    <graphics type='vnc' socket='/run/atoll/qemu/100/vnc.sock'/>
+    <input type='tablet' bus='usb'/>
+    <input type='keyboard' bus='usb'/>
+    <controller type='usb' index='0' model='qemu-xhci'/>
+    <video>
+      <model type='virtio'/>
+    </video>
+    <memballoon model='virtio'>
+      <stats period='2'/>
+    </memballoon>
+  </devices>
+</domain>

@@ -1,0 +1,45 @@
+<domain type='qemu'>
+  <name>atoll-100</name>
+  <uuid>a7011000-0000-4000-8000-000000000100</uuid>
+  <title>g</title>
+  <memory unit='MiB'>512</memory>
+  <vcpu placement='static'>1</vcpu>
+  <os>
+    <type arch='x86_64' machine='pc'>hvm</type>
+  </os>
+  <features>
+    <acpi/>
+    <apic/>
+  </features>
+  <cpu mode='custom' match='exact' check='none'>
+    <model>kvm64</model>
+    <topology sockets='1' dies='1' cores='1' threads='1'/>
+  </cpu>
+  <clock offset='utc'/>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <emulator>/usr/bin/qemu-system-x86_64</emulator>
+    <graphics type='vnc' socket='/run/atoll/qemu/100/vnc.sock'/>
+    <graphics type='spice' passwd='expired' passwdValidTo='1970-01-01T00:00:01'>
+      <listen type='socket' socket='/run/atoll/qemu/100/spice.sock'/>
+      <streaming mode='filter'/>
+    </graphics>
+    <channel type='spiceport'>
+      <source channel='org.spice-space.webdav.0'/>
+      <target type='virtio' name='org.spice-space.webdav.0'/>
+    </channel>
+    <channel type='spicevmc'>
+      <target type='virtio' name='com.redhat.spice.0'/>
+    </channel>
+    <input type='tablet' bus='usb'/>
+    <controller type='usb' index='0' model='piix3-uhci'/>
+    <video>
+      <model type='qxl' heads='1'/>
+    </video>
+    <memballoon model='virtio'>
+      <stats period='2'/>
+    </memballoon>
+  </devices>
+</domain>
