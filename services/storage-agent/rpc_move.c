@@ -38,6 +38,12 @@ struct move {
     uint8_t buffer[STORAGE_VOLUME_CHUNK_HEAD + STORAGE_VOLUME_CHUNK_DATA_MAX];
 };
 
+/* The `op` of a copy that receives a snapshot. */
+struct snapshot_op {
+    struct storage_volume volume;
+    const char *name;
+};
+
 static struct move *move_new(struct storage_copy *copy)
 {
     struct move *move = atl_new0(struct move);
@@ -305,7 +311,7 @@ static enum atl_code check_volume(struct storage_copy *copy, uint64_t length, st
     if (code == ATL_OK && image.has_external_files)
         code = atl_fail(err, ATL_E_INVALID, NULL, "the received image depends on another file");
     uint64_t size = image.size_bytes != 0 ? image.size_bytes : length;
-    if (code == ATL_OK && size != announced)
+    if (code == ATL_OK && size != announced && copy->op == NULL)
         code = atl_fail(err, ATL_E_INVALID, NULL,
                         "the received volume has %" PRIu64 " bytes, %" PRIu64 " were announced", size,
                         announced);
@@ -317,8 +323,8 @@ static enum atl_code receive_file(struct move *move, struct atl_error *err)
     struct storage_copy *copy = move->copy;
     uint64_t length = 0;
     move->sink = copy->slot.fd;
-    enum atl_code code = receive_chunks(
-        move, copy->slot.volume.format == STORAGE_RAW ? copy->size_bytes : LENGTH_LIMIT, &length, err);
+    bool has_size = copy->slot.volume.format == STORAGE_RAW && copy->op == NULL;
+    enum atl_code code = receive_chunks(move, has_size ? copy->size_bytes : LENGTH_LIMIT, &length, err);
     return code == ATL_OK ? check_volume(copy, length, err) : code;
 }
 
@@ -367,6 +373,16 @@ static void send_result(struct move *move, const char *text)
     }
 }
 
+static enum atl_code store_volume(struct storage_copy *copy)
+{
+    const struct snapshot_op *op = copy->op;
+    if (op == NULL)
+        return copy->driver->commit(copy->storage, &copy->slot, &copy->err);
+    const struct storage_snapshot snapshot = {
+        .storage = copy->storage, .volume = &op->volume, .name = op->name};
+    return copy->driver->adopt_snapshot(&snapshot, &copy->slot, &copy->err);
+}
+
 static void receive_volume(struct storage_copy *copy)
 {
     struct move *move = move_new(copy);
@@ -378,8 +394,8 @@ static void receive_volume(struct storage_copy *copy)
     if (code == ATL_OK && atomic_load(&copy->cancel))
         code = atl_fail(&copy->err, ATL_E_CANCELLED, NULL, "the copy was stopped");
     if (code == ATL_OK)
-        code = copy->driver->commit(copy->storage, &copy->slot, &copy->err);
-    if (code != ATL_OK)
+        code = store_volume(copy);
+    if (code != ATL_OK || copy->op != NULL)
         copy->driver->discard(copy->storage, &copy->slot);
     if (move->stream != NULL)
         send_result(move, code == ATL_OK ? "OK" : copy->err.text);
@@ -447,7 +463,9 @@ static void on_receive_prepared(struct storage_job *job)
     }
     Atoll__Storage__V1__ReceiveReply *reply = pb_storage_receive_reply_new(&job->arena);
     reply->job = copy->id;
-    reply->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&copy->slot.volume, &job->arena));
+    const struct snapshot_op *op = copy->op;
+    reply->volid = atl_arena_strdup(
+        &job->arena, storage_volume_to_text(op != NULL ? &op->volume : &copy->slot.volume, &job->arena));
     reply->path =
         atl_arena_strdup(&job->arena, storage_volume_path(copy->storage, &copy->slot.volume, &job->arena));
     reply->offer = atl_stream_offer_pack(&offer, &job->arena);
@@ -475,6 +493,24 @@ static struct storage_copy *new_move(struct storage_job *job, const char *storag
     return copy;
 }
 
+/* The data arrives like a new volume of the same guest, and then becomes the snapshot. */
+static enum atl_code plan_snapshot(struct storage_copy *copy,
+                                   const Atoll__Storage__V1__ReceiveRequest *params, struct atl_error *err)
+{
+    struct snapshot_op *op = atl_arena_new(&copy->arena, struct snapshot_op);
+    op->name = atl_arena_strdup(&copy->arena, params->snapshot->name);
+    copy->op = op;
+    enum atl_code code = storage_volume_parse(params->snapshot->volid, "snapshot", &op->volume, err);
+    if (code != ATL_OK)
+        return code;
+    if (strcmp(op->volume.storage, params->storage) != 0 || op->volume.vmid != params->vmid ||
+        strcmp(storage_format_to_text(op->volume.format), params->format) != 0 ||
+        op->volume.format == STORAGE_QCOW2 || copy->driver->adopt_snapshot == NULL)
+        return atl_fail(err, ATL_E_INVALID, "snapshot", "'%s' cannot receive this snapshot",
+                        params->snapshot->volid);
+    return ATL_OK;
+}
+
 void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Storage__V1__ReceiveRequest *params = (const void *)input;
@@ -497,6 +533,12 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
         storage_job_fail(job);
         return;
     }
+    job->code = params->snapshot != NULL ? plan_snapshot(receive_op->copy, params, &job->err) : ATL_OK;
+    if (job->code != ATL_OK) {
+        storage_copy_abandon(receive_op->copy);
+        storage_job_fail(job);
+        return;
+    }
     receive_op->copy->size_bytes = params->size_bytes;
     receive_op->copy->runs_unpolled = true;
     receive_op->copy->import_vmid = params->vmid; /* the clean-up of a killed creation stops it */
@@ -507,6 +549,21 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
 
 /* --- Send --- */
 
+static enum atl_code open_sent(struct storage_job *job, struct storage_copy *copy)
+{
+    const char *snapshot = ((const Atoll__Storage__V1__SendRequest *)job->input)->snapshot;
+    struct storage_source source = {.fd = -1, .base_fd = -1};
+    if (snapshot == NULL)
+        return copy->driver->open(copy->storage, &copy->slot.volume, &copy->source, &job->err);
+    if (copy->source_format == STORAGE_QCOW2)
+        return atl_fail(&job->err, ATL_E_INVALID, "snapshot", "a qcow2 image travels with its snapshots");
+    enum atl_code code =
+        copy->driver->open_source(copy->storage, &copy->slot.volume, snapshot, &source, &job->err);
+    storage_close_fd(&source.base_fd);
+    copy->source = source.fd;
+    return code;
+}
+
 static void prepare_send(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
@@ -516,7 +573,7 @@ static void prepare_send(struct storage_job *job)
     if (job->code == ATL_OK && replica != NULL)
         job->code = storage_replica_open(job, replica, &copy->source, &copy->source_format);
     else if (job->code == ATL_OK)
-        job->code = copy->driver->open(copy->storage, &copy->slot.volume, &copy->source, &job->err);
+        job->code = open_sent(job, copy);
     if (job->code == ATL_OK && copy->source_format != STORAGE_SUBVOL)
         job->code = storage_copy_read_source(copy, copy->slot.volume.name, &job->err);
 }

@@ -186,20 +186,38 @@ class MoveContainers(unittest.TestCase):
         with self.assertRaisesRegex(TaskError, "only1.*not available"):  # it stays, and the task reports why
             rest.wait(rest.post("/nodes/n1/drain", vms="313"), 60)
 
-    def test_bulk_actions_and_snapshots_across_nodes(self) -> None:
+    def test_bulk_actions_across_nodes(self) -> None:
         self.make(330, rootfs="local:0.1", start=0)
         rest, bulk = self.rest(3), "/cluster/bulk-action/guest/"
         self.assertTrue(wait_until(60, lambda: self.state_of(330) == ("n1", "stopped")), self.state_of(330))
         with self.assertRaisesRegex(TaskError, "not shared with node 'n2'"):
             rest.wait(rest.post("/nodes/n1/lxc/330/clone", newid=331, target="n2"))
-        rest.wait(rest.post("/nodes/n1/lxc/330/snapshot", snapname="one"))
-        with self.assertRaisesRegex(TaskError, "CT 330.*remove snapshot 'one' first"):
-            rest.wait(rest.post(bulk + "migrate", vms=[330], target="n2"))
-        rest.wait(rest.delete("/nodes/n1/lxc/330/snapshot/one"))
         self.assertEqual(rest.wait(rest.post(bulk + "start", vms=[330])), "OK")
         self.assert_settles(330, True, 1)
         self.assertEqual(rest.wait(rest.post(bulk + "migrate", vms=[330], target="n2", online=1)), "OK")
         self.assert_settles(330, True, 2)
+
+    def test_snapshots_move_with_their_volumes(self) -> None:
+        self.make(332, rootfs="local:0", mp0="local:0.01,mp=/srv", start=0)
+        rest, here, there = self.rest(1), "/nodes/n1/lxc/332", "/nodes/n2/lxc/332"
+        folder = rest.get("/storage/local")["path"] + "/images/332"
+
+        def shell(node: int, script: str) -> str:
+            return str(self.testbed.exec(node, "sh", "-ec", f"cd {folder}; {script}").stdout)
+        shell(1, "echo old >subvol-332-disk-0.subvol/mark")
+        rest.wait(rest.post(f"{here}/snapshot", snapname="one"))
+        image = shell(1, "sha256sum *.raw")
+        shell(1, "echo new >subvol-332-disk-0.subvol/mark")
+        rest.wait(rest.put(f"{here}/resize", disk="mp0", size="+4M"))
+        rest.wait(rest.post(f"{here}/snapshot", snapname="two"))
+        files = shell(1, "ls -A")
+        rest.wait(rest.post(f"{here}/migrate", target="n2"), 120)
+        self.assertEqual((shell(2, "ls -A"), shell(2, "cat *.subvol/mark")), (files, "new\n"))
+        self.assertEqual(self.testbed.exec(1, "sh", "-c", f"ls -A {folder} || true").stdout, "")
+        self.assertTrue(wait_until(60, lambda: self.state_of(332) == ("n2", "stopped")), self.state_of(332))
+        rest.wait(rest.post(f"{there}/snapshot/one/rollback"))
+        self.assertEqual((shell(2, "sha256sum *.raw"), shell(2, "cat *.subvol/mark")), (image, "old\n"))
+        rest.wait(rest.delete(there))
 
     @slow("takes half a minute")
     def test_as_many_at_once_as_the_cluster_allows(self):

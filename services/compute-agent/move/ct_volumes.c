@@ -91,6 +91,7 @@ enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, co
 }
 
 static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const struct compute_ct_move *move,
+                                       const char *snapshot,
                                        const Atoll__Storage__V1__ReceiveReply **ret_reply,
                                        struct atl_error *err)
 {
@@ -105,6 +106,11 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
     request.name = slash != NULL ? atl_arena_strdup(arena, slash + 1) : NULL;
     request.size_bytes = move->size_bytes;
     pb_storage_receive_request_set_used_bytes(&request, move->used_bytes);
+    if (snapshot != NULL) {
+        request.snapshot = pb_storage_snapshot_request_new(arena);
+        pb_storage_snapshot_request_copy_volid(request.snapshot, arena, move->to_volid);
+        pb_storage_snapshot_request_copy_name(request.snapshot, arena, snapshot);
+    }
     enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Receive,
                                                      &request.base, false, &output, err);
     *ret_reply = (const Atoll__Storage__V1__ReceiveReply *)output;
@@ -121,23 +127,28 @@ static enum atl_code wait_sent(struct compute_ct_move_op *move_op, const struct 
     return compute_guest_wait_copy(&move_op->worker->guest, &copy, err);
 }
 
+/* Sends the volume, or one of its snapshots after it. */
 static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
-                                 struct atl_error *err)
+                                 const char *snapshot, struct atl_error *err)
 {
     struct compute_ct_task *worker = move_op->worker;
     const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
     const ProtobufCMessage *output = NULL;
     atl_ns began = atl_clock_monotonic();
-    enum atl_code code = start_receive_job(move_op, move, &receiver, err);
+    enum atl_code code = start_receive_job(move_op, move, snapshot, &receiver, err);
     if (code != ATL_OK)
         return code;
     move_op->job = receiver->job;
+    if (snapshot != NULL && strcmp(receiver->volid, move->to_volid) != 0)
+        return atl_fail(err, ATL_E_STATE, move->name,
+                        "the target cannot receive snapshots; upgrade it first");
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_OFFERED);
     code = compute_ct_move_save_notes(move_op, err);
     if (code != ATL_OK)
         return code;
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, move->volid);
+    pb_storage_send_request_copy_snapshot(&request, &worker->arena, snapshot);
     request.offer = receiver->offer;
     request.target_storage =
         atl_arena_strndup(&worker->arena, receiver->volid, strcspn(receiver->volid, ":"));
@@ -156,20 +167,36 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     }
     move->to_volid = receiver->volid;
     move_op->done_bytes += move->used_bytes;
-    atl_task_log(worker->task, "%s: copied '%s' to '%s' on the target (%" PRIu64 " bytes, %.1f s)",
-                 move->name, move->volid, move->to_volid, move->size_bytes,
-                 (double)(atl_clock_monotonic() - began) / (double)ATL_SECOND);
+    if (snapshot != NULL)
+        atl_task_log(worker->task, "%s: copied snapshot '%s'", move->name, snapshot);
+    else
+        atl_task_log(worker->task, "%s: copied '%s' to '%s' on the target (%" PRIu64 " bytes, %.1f s)",
+                     move->name, move->volid, move->to_volid, move->size_bytes,
+                     (double)(atl_clock_monotonic() - began) / (double)ATL_SECOND);
     return ATL_OK;
 }
 
 enum atl_code compute_ct_move_send(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
     enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < move_op->count; i++)
-        move_op->total_bytes += move_op->moves[i].copy ? move_op->moves[i].used_bytes : 0;
-    for (size_t i = 0; i < move_op->count && code == ATL_OK; i++)
-        if (move_op->moves[i].copy)
-            code = send_volume(move_op, &move_op->moves[i], err);
+    const struct compute_ct_doc *doc = &move_op->worker->doc;
+    for (size_t i = 0; i < move_op->count; i++) {
+        const struct compute_ct_move *move = &move_op->moves[i];
+        if (!move->copy)
+            continue;
+        move_op->total_bytes += move->used_bytes;
+        for (const char **name = compute_ct_move_snapshots(doc, move); *name != NULL; name++)
+            move_op->total_bytes += move->used_bytes; /* an estimate */
+    }
+    for (size_t i = 0; i < move_op->count && code == ATL_OK; i++) {
+        struct compute_ct_move *move = &move_op->moves[i];
+        if (!move->copy)
+            continue;
+        code = send_volume(move_op, move, NULL, err);
+        for (const char **name = compute_ct_move_snapshots(doc, move); code == ATL_OK && *name != NULL;
+             name++)
+            code = send_volume(move_op, move, *name, err);
+    }
     return code;
 }
 

@@ -320,6 +320,7 @@ const struct storage_driver storage_driver_dir = {
     .snapshot = dir_snapshot,
     .roll_back = dir_roll_back,
     .delete_snapshot = dir_delete_snapshot,
+    .adopt_snapshot = dir_adopt_snapshot,
     .make_base = dir_make_base,
     .link = dir_link,
     .find_name = dir_find_name,

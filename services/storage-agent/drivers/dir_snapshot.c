@@ -229,6 +229,24 @@ enum atl_code dir_delete_snapshot(const struct storage_snapshot *snapshot, struc
     return code == ATL_OK ? remove_entry(folder, names.whole, err) : code;
 }
 
+enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const struct storage_slot *slot,
+                                 struct atl_error *err)
+{
+    const struct copy_names names = names_of(snapshot->volume, snapshot->name);
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    ATL_CLOSE_AT_EXIT int volume = -1; /* a copy without its volume would never be removed */
+    enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &volume, err);
+    if (code == ATL_OK)
+        code = dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err);
+    if (code == ATL_OK)
+        code = sync_entry(slot->fd, snapshot->volume, err);
+    if (code == ATL_OK)
+        code = remove_entry(folder, names.whole, err);
+    if (code == ATL_OK && (renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0))
+        return dir_fail(err, "cannot rename the snapshot to", names.whole);
+    return code;
+}
+
 static bool find_copy(int folder, const struct storage_volume *volume, char ret_name[NAME_MAX + 1])
 {
     size_t length = strlen(volume->file);

@@ -144,6 +144,10 @@ struct storage_driver {
     enum atl_code (*snapshot)(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err);
     enum atl_code (*roll_back)(const struct storage_snapshot *snapshot, struct atl_error *err);
     enum atl_code (*delete_snapshot)(const struct storage_snapshot *snapshot, struct atl_error *err);
+    /* Turns a filled slot from reserve() into the snapshot. Call discard() afterwards. NULL: not supported.
+     */
+    enum atl_code (*adopt_snapshot)(const struct storage_snapshot *snapshot, const struct storage_slot *slot,
+                                    struct atl_error *err);
     /* Renames the volume to `base` and protects it. Like rename(), it succeeds if only the new name exists.
      */
     enum atl_code (*make_base)(const struct storage_definition *storage, const struct storage_volume *volume,

@@ -6,6 +6,7 @@
 
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
+#include "core/guest/snapshots.h"
 #include "pure/storage_map.h"
 
 /* Called for each volume id of a configuration. It may replace *volid. */
@@ -75,6 +76,24 @@ struct compute_ct_move *compute_ct_moves(const struct compute_ct_doc *doc, size_
 bool compute_ct_move_is_volume(const struct compute_ct_move *move)
 {
     return move->storage != NULL;
+}
+
+const char **compute_ct_move_snapshots(const struct compute_ct_doc *doc, const struct compute_ct_move *move)
+{
+    const char **names = atl_arena_array(doc->arena, const char *, doc->count + 1);
+    size_t count = 0;
+    if (strcmp(move->format, "qcow2") == 0)
+        return names;
+    for (size_t i = 1; i < doc->count; i++) {
+        const Atoll__Lxc__V1__Config *config = ((Atoll__Lxc__V1__File *)doc->sections[i].message)->config;
+        if (!compute_snapshots_is_snapshot(&doc->sections[i]) || config == NULL)
+            continue;
+        for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, doc->arena);
+             slot->name != NULL; slot++)
+            if (!slot->repeated && strcmp(*slot->volume, move->volid) == 0)
+                names[count++] = doc->sections[i].name;
+    }
+    return names;
 }
 
 const char **compute_ct_move_bridges(const struct compute_ct_doc *doc)
@@ -198,14 +217,8 @@ void compute_ct_move_check(const struct compute_ct_doc *doc, const struct comput
             if (strcmp(target->missing_bridges[k], net->bridge) == 0)
                 atl_errors_add(errors, name, "the target has no bridge '%s'", net->bridge);
     }
-    for (size_t i = 0; i < count; i++) {
-        const char *snapshot = moves[i].copy ? compute_ct_snapshot_of_volume(doc, moves[i].volid) : NULL;
-        if (snapshot != NULL) /* a transfer leaves the copies that hold the snapshots behind */
-            atl_errors_add(errors, moves[i].name,
-                           "cannot migrate local volume '%s': remove snapshot '%s' first", moves[i].volid,
-                           snapshot);
+    for (size_t i = 0; i < count; i++)
         check_volume(&moves[i], target, errors);
-    }
     for (size_t i = 0; i < target->storage_count; i++)
         check_space(moves, count, &target->storages[i], errors);
 }

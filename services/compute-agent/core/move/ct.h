@@ -53,6 +53,9 @@ void compute_ct_move_check(const struct compute_ct_doc *doc, const struct comput
                            size_t count, const struct compute_ct_move_target *target,
                            struct atl_errors *errors);
 
+/* Lists the snapshots of a copied volume that need a transfer of their own; NULL-terminated. */
+const char **compute_ct_move_snapshots(const struct compute_ct_doc *doc, const struct compute_ct_move *move);
+
 /* Lists the bridges that the guest uses, without duplicates; NULL-terminated. */
 const char **compute_ct_move_bridges(const struct compute_ct_doc *doc);
 

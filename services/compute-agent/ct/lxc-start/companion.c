@@ -32,7 +32,7 @@ ATL_NORETURN static void companion_main(const Atoll__Lxc__V1__StartSpec *spec, c
         _exit(1);
     pid_t pid = fork(); /* the starting process does not wait for a grandchild */
     if (pid != 0)
-        _exit(pid < 0);
+        _exit(pid < 0 ? 1 : 0);
     if (read(START_FD, &monitor, sizeof monitor) != (ssize_t)sizeof monitor || monitor <= 0)
         _exit(0);
     (void)close(START_FD); /* only read */

@@ -84,8 +84,9 @@ static int read_caller(int proc_fd, struct call *call)
     uint64_t gid = 0;
     uint64_t mask = 0;
     uint64_t capabilities = 0;
-    ATL_CLOSE_AT_EXIT int fd = openat(proc_fd, "status", O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || read(fd, status, sizeof status - 1) <= 0 ||
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d/status", proc_fd);
+    if (atl_fs_read_text(path, status, sizeof status, &(const struct atl_fs_read_options){.truncate = true},
+                         NULL) != ATL_OK ||
         !read_status_number(status, "\nUid:", FILE_SYSTEM_ID, 10, &uid) ||
         !read_status_number(status, "\nGid:", FILE_SYSTEM_ID, 10, &gid) ||
         !read_status_number(status, "\nUmask:", 0, 8, &mask) ||
@@ -132,16 +133,15 @@ static bool become_caller(const struct call *call)
 
 static int create_node(int proc_fd, const struct call *call)
 {
-    char folder[32] = "cwd";
-    if (call->dir_fd != AT_FDCWD && call->path[0] != '/')
-        (void)snprintf(folder, sizeof folder, "fd/%d", call->dir_fd);
-    ATL_CLOSE_AT_EXIT int root_fd = openat(proc_fd, "root", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    ATL_CLOSE_AT_EXIT int dir_fd = openat(proc_fd, folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (root_fd < 0 || dir_fd < 0)
+    bool in_cwd = call->dir_fd == AT_FDCWD || call->path[0] == '/';
+    ATL_FREE_AT_EXIT char *root = atl_format("/proc/self/fd/%d/root", proc_fd);
+    ATL_FREE_AT_EXIT char *folder = in_cwd ? atl_format("/proc/self/fd/%d/cwd", proc_fd)
+                                           : atl_format("/proc/self/fd/%d/fd/%d", proc_fd, call->dir_fd);
+    if (chdir(folder) != 0)
         return EBADF;
-    if (fchdir(root_fd) != 0 || chroot(".") != 0 || !become_caller(call))
+    if (chroot(root) != 0 || !become_caller(call))
         return EPERM;
-    return mknodat(dir_fd, call->path, call->mode, call->device) == 0 ? 0 : errno;
+    return mknod(call->path, call->mode, call->device) == 0 ? 0 : errno;
 }
 
 static int run_call(const struct seccomp_data *data, const int *fds)
