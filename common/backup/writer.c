@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/backup.h"
 #include "backup/format/members.h"
 #include "backup/master.h"
+#include "backup/writer_state.h"
 #include "io/random.h"
 
 enum { CHUNK_UPLOADING = 1, CHUNK_STORED };

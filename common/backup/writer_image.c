@@ -1,7 +1,7 @@
 /* Writes an image as a fixed index. Each thread reads, hashes, compresses and uploads one chunk at a time. */
 #include <string.h>
 
-#include "backup/backup.h"
+#include "backup/writer_state.h"
 
 struct image_op {
     struct atl_pbs_backup *backup;

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/backup.h"
 #include "backup/format/chunker.h"
+#include "backup/writer_state.h"
 
 enum { THREADS_MAX = 8 }; /* each holds up to 32 MiB, and one cutting thread cannot feed more */
 

@@ -59,7 +59,9 @@ SANDBOX = {
     "ha-lrm": [*without("RestrictRealtime"), f"ReadWritePaths={RUN} {STATE}/ha-lrm {STATE}/tasks"],
     "watchdog": [*without("RestrictRealtime", "PrivateDevices", "MemoryDeny", "SystemCallFilter"), f"ReadWritePaths={RUN}",
                  "CapabilityBoundingSet=CAP_SYS_NICE CAP_IPC_LOCK CAP_CHOWN CAP_FOWNER CAP_DAC_OVERRIDE"],
-    "compute-agent": ["ProtectClock=yes", "ProtectKernelModules=yes", "LockPersonality=yes"],
+    # It cannot load modules, but must read them for the VM of a file restore. ProtectKernelModules would hide them.
+    "compute-agent": ["ProtectClock=yes", "CapabilityBoundingSet=~CAP_SYS_MODULE", "SystemCallFilter=~@module",
+                      "SystemCallErrorNumber=EPERM", "LockPersonality=yes"],
 }
 
 

@@ -60,10 +60,8 @@ static bool find_kernel(const char *root, struct backup_browse_files *files)
 void backup_browse_kernel_open(const char *state_dir, struct backup_browse_files *files)
 {
     ATL_FREE_AT_EXIT char *own = atl_format("%s/restore-kernel", state_dir);
-    /* The unit of compute-agent forbids loading modules, which also hides their folder. The VM only copies
-     * them. */
-    if (!find_kernel(own, files) && !find_kernel("", files))
-        find_kernel("/proc/1/root", files);
+    if (!find_kernel(own, files))
+        find_kernel("", files);
 }
 
 /* The old style of negotiation: the server states the size, and that the disk is read-only. */

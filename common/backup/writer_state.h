@@ -1,6 +1,6 @@
 /* The state of a backup that its images and streams share. For the writer's files only. */
-#ifndef ATL_BACKUP_BACKUP_H
-#define ATL_BACKUP_BACKUP_H
+#ifndef ATL_BACKUP_WRITER_STATE_H
+#define ATL_BACKUP_WRITER_STATE_H
 
 #include "backup/format/blob.h"
 #include "backup/format/digest_map.h"
