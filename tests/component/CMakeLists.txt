@@ -31,6 +31,7 @@ atl_script_test(component vm_power test_vm_power.py 300)
 atl_script_test(component vm_disks test_vm_disks.py 300)
 atl_script_test(component vm_devices test_vm_devices.py 600)
 atl_script_test(component vm_snapshots test_vm_snapshots.py 900)
+atl_script_test(component vm_backup test_vm_backup.py 900)
 atl_script_test(component vm test_vm.py 400)
 
 add_executable(atl_bus_node bus_node.c)

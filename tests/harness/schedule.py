@@ -39,6 +39,7 @@ LONG = {
     "component.file_restore": LongTest(70, ("services/backup-agent/mover/browse/", COMPUTE + "backup/file_")),
     "component.package": LongTest(35, ("deploy/",)),
     "component.vm": LongTest(110, VM),
+    "component.vm_backup": LongTest(150, (COMPUTE + "backup/", "services/backup-agent/mover/image/", "common/backup/")),
     "component.vm_devices": LongTest(80, VM),
     "component.vm_snapshots": LongTest(120, (*VM, COMPUTE + "disks/", STORAGE)),
     "testbed.associate": LongTest(50, (GATEWAY, CONFIG + "cluster/join/")),

@@ -1,21 +1,40 @@
-/* Starts the backup of a virtual machine. */
-#include "backup/backup.h"
+/* The module for backups and restores of virtual machines. */
+#include "backup/vm_backup.h"
+
+#include "atoll/backup/v1/config.atl.h"
+#include "atoll/qemu/v1/work.msg.h"
+#include "vm/vm.h"
 
 void compute_vm_backup_start(struct compute_agent *compute, struct atl_request *request,
                              const Atoll__Backup__V1__GuestBackup *backup)
 {
+    const struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
+    struct atl_arena *arena = atl_request_arena(request);
     struct atl_error error = {0};
-    (void)compute;
-    (void)atl_fail(&error, ATL_E_UNIMPLEMENTED, NULL, "guest %" PRIu32 " cannot be backed up yet",
-                   backup->vmid);
-    atl_request_fail(request, &error, NULL);
+    struct compute_file file;
+    if (compute_vm_load_config(qemu, backup->vmid, arena, &file, NULL, &error) != ATL_OK ||
+        compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, NULL, backup->vmid, arena);
+    spec->user = backup->user;
+    spec->operation = pb_qemu_operation_new(arena);
+    spec->backup = atl_arena_copy(arena, backup, sizeof *backup);
+    compute_backup_task_reply(compute, request, "qmbackup", backup->vmid, backup->user, &spec->base);
 }
 
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
+    static const struct atl_handler handlers[] = {{"ExtractConfig", compute_vm_extract_config}};
     (void)err;
     *ret_self = compute;
+    atl_bus_serve(compute->bus, &atl_svc_backup_v1_BackupConfigs, handlers, ATL_COUNT(handlers), compute);
     return ATL_OK;
 }
 
-const struct compute_module compute_vm_backup_module = {.name = "vm-backup", .open = open_module};
+static const struct atl_task_type tasks[] = {{"qmbackup", compute_vm_task_backup},
+                                             {"qmrestore", compute_vm_task_restore}};
+
+const struct compute_module compute_vm_backup_module = {
+    .name = "vm-backup", .open = open_module, .tasks = tasks, .task_count = ATL_COUNT(tasks)};

@@ -6,7 +6,8 @@
 #include "io/log.h"
 #include "vm/rpc_volumes.h"
 
-static const char *const types = "qmsnapshot,qmdelsnapshot,qmrollback,qmsuspend,qmclone,qmtemplate,qmmove";
+static const char *const types =
+    "qmsnapshot,qmdelsnapshot,qmrollback,qmsuspend,qmclone,qmtemplate,qmmove,qmbackup,qmrestore";
 
 bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs)
 {
@@ -115,8 +116,9 @@ void compute_vm_operation_sweep(struct compute_vm_module *qemu)
             continue;
         const struct compute_guest_info *guest = compute_guest_info_find(qemu->infos, spec->vmid);
         bool is_locked = guest != NULL && guest->lock != NULL;
-        if (spec->reserved != NULL ? spec->upid == NULL && holds_reservation(qemu, spec)
-                                   : is_locked && is_interrupted(&infos[i]) && is_newest(infos, i))
+        bool is_clone = spec->reserved != NULL && spec->restore == NULL;
+        if ((spec->upid == NULL && holds_reservation(qemu, spec)) ||
+            (!is_clone && is_locked && is_interrupted(&infos[i]) && is_newest(infos, i)))
             start_recovery(qemu, &infos[i], spec);
     }
 }

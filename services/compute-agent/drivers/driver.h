@@ -43,6 +43,12 @@ struct compute_volume_driver {
     /* Waits for the end. pivot: the guest continues on the new volume. */
     enum atl_code (*end_mirror)(void *self, uint32_t vmid, const char *target, bool pivot,
                                 struct atl_error *err);
+    /* Starts to copy the backing image of a disk into its volume. mirror_progress() follows this job too. */
+    enum atl_code (*pull)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
+                          struct atl_error *err);
+    /* Runs a QMP command that takes a copy of the descriptor: getfd or add-fd. */
+    enum atl_code (*qmp_with_fd)(void *self, uint32_t vmid, const char *command, int fd,
+                                 struct atl_error *err);
 };
 
 struct compute_driver {

@@ -13,9 +13,9 @@ static void free_domain(virDomainPtr *domain)
         (void)virDomainFree(*domain);
 }
 
-static enum atl_code libvirt_pass_fd(void *self, uint32_t vmid, int fd, struct atl_error *err)
+static enum atl_code libvirt_qmp_with_fd(void *self, uint32_t vmid, const char *command, int fd,
+                                         struct atl_error *err)
 {
-    static const char command[] = "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"memory\"}}";
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
     ATL_FREE_AT_EXIT char *answer = NULL;
     enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
@@ -26,6 +26,12 @@ static enum atl_code libvirt_pass_fd(void *self, uint32_t vmid, int fd, struct a
     if (strstr(answer, "\"return\"") == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "QEMU rejected the descriptor: %s", answer);
     return ATL_OK;
+}
+
+static enum atl_code libvirt_pass_fd(void *self, uint32_t vmid, int fd, struct atl_error *err)
+{
+    static const char command[] = "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"memory\"}}";
+    return libvirt_qmp_with_fd(self, vmid, command, fd, err);
 }
 
 static enum atl_code libvirt_restore(void *self, const char *path, const char *xml, struct atl_error *err)
@@ -90,10 +96,23 @@ static enum atl_code libvirt_end_mirror(void *self, uint32_t vmid, const char *t
     return code;
 }
 
+static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
+                                  struct atl_error *err)
+{
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
+    if (code == ATL_OK &&
+        virDomainBlockPull(domain, target, limit_bytes_s, VIR_DOMAIN_BLOCK_PULL_BANDWIDTH_BYTES) < 0)
+        return compute_libvirt_fail(err, "cannot start to copy the disk");
+    return code;
+}
+
 const struct compute_volume_driver compute_libvirt_volumes = {
     .pass_fd = libvirt_pass_fd,
     .restore = libvirt_restore,
     .mirror = libvirt_mirror,
     .mirror_progress = libvirt_mirror_progress,
     .end_mirror = libvirt_end_mirror,
+    .pull = libvirt_pull,
+    .qmp_with_fd = libvirt_qmp_with_fd,
 };

@@ -25,6 +25,8 @@ struct compute_vm_task {
     struct compute_file file;
     const char *passes_lock;             /* a `lock` that compute_vm_lock_guest() accepts, or NULL */
     const Atoll__Qemu__V1__File *memory; /* a start restores the memory of these settings; NULL: it boots */
+    bool starts_paused;
+    const struct compute_backing *backing; /* for the start of a live restore */
 };
 
 #define COMPUTE_VM_TASK_AT_EXIT ATL_CLEANUP(compute_vm_task_done)
@@ -95,6 +97,9 @@ ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
 ATL_MUST_CHECK enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
 /* Kills the guest's QEMU process on this node, if it exists. Its unwritten blocks are lost. */
 ATL_MUST_CHECK enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err);
+/* Asks the guest to shut down, and waits up to `seconds`. Errors: ATL_E_DEADLINE. */
+ATL_MUST_CHECK enum atl_code compute_vm_shut_down(struct compute_vm_task *worker, int64_t seconds,
+                                                  struct atl_error *err);
 /* Regenerates the cloud-init drive, if the guest has one. */
 ATL_MUST_CHECK enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
                                                         const struct compute_machine *machine,

@@ -105,7 +105,7 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
         code = compute_vm_restore_memory(worker, err);
     else if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
-                                     config->has_freeze && config->freeze, err);
+                                     worker->starts_paused || (config->has_freeze && config->freeze), err);
     if (code != ATL_OK) {
         compute_vm_release_devices(worker);
         return code;
@@ -144,6 +144,7 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
         worker->driver == &compute_libvirt_driver)
         atl_task_log(worker->task,
                      "warning: this node does not use KVM; the guest is emulated (TCG) and slow");
+    machine.backing = worker->backing;
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     const struct compute_guest guest = {
         .vmid = worker->spec->vmid, .config = config, .machine = &machine, .arena = &worker->arena};
@@ -366,10 +367,8 @@ static enum atl_code request_shutdown(struct compute_vm_task *worker, struct atl
     return worker->driver->shutdown(worker->hypervisor, worker->spec->vmid, false, err);
 }
 
-static enum atl_code power_down(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code power_down(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err)
 {
-    int64_t seconds = compute_shutdown_wait_s(worker->spec->has_timeout_s ? worker->spec->timeout_s : -1,
-                                              worker->file.main->config->startup);
     atl_task_log(worker->task, "waiting up to %" PRId64 " s for the guest to shut down", seconds);
     enum atl_code code = request_shutdown(worker, err);
     if (code == ATL_E_ABSENT)
@@ -386,13 +385,20 @@ static enum atl_code power_down(struct compute_vm_task *worker, struct atl_error
     return code;
 }
 
-static enum atl_code shutdown_guest(struct compute_vm_task *worker, struct atl_error *err)
+enum atl_code compute_vm_shut_down(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err)
 {
     (void)run_hook(worker, COMPUTE_PRE_STOP, NULL);
-    enum atl_code code = power_down(worker, err);
+    enum atl_code code = power_down(worker, seconds, err);
     if (code == ATL_OK)
         finish_stop(worker);
     return code;
+}
+
+static enum atl_code shutdown_guest(struct compute_vm_task *worker, struct atl_error *err)
+{
+    int64_t seconds = compute_shutdown_wait_s(worker->spec->has_timeout_s ? worker->spec->timeout_s : -1,
+                                              worker->file.main->config->startup);
+    return compute_vm_shut_down(worker, seconds, err);
 }
 
 enum atl_code compute_vm_task_shutdown(struct atl_task *task, const uint8_t *spec, size_t size,

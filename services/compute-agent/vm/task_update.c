@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/request.h"
+#include "vm/bitmaps.h"
 #include "vm/task.h"
 
 /* libvirt waits 5 s for each device. A slow guest gets the rest of this time, counted for the whole change.
@@ -448,6 +449,7 @@ static enum atl_code grow_volume(struct compute_vm_task *worker, const char *vol
     if (state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index)) {
         char target[8];
         compute_disk_target(worker->file.main->config, bus, index, target);
+        compute_vm_remove_invalid_bitmaps(worker);
         return worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, size_bytes, err);
     }
     Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();

@@ -216,7 +216,7 @@ static const char *const table[][2] = {
     {"POST /nodes/{node}/replication/{id}/recover", ""},
     {"* /@(cluster|nodes/{node})/replication*", USERS},
     {"GET /cluster/jobs?(/schedule-analyze)", USERS},
-    {"* /nodes/{node}/vzdump?(/defaults)", USERS},
+    {"* /nodes/{node}/vzdump?(/defaults|/extractconfig)", USERS},
     {"GET /nodes/{node}/@(version|subscription|qemu|lxc|network|storage)", USERS},
     {"POST /nodes/{node}/@(startall|stopall|suspendall|migrateall|drain)", USERS},
     {"* /nodes/{node}/tasks*", USERS},

@@ -98,6 +98,10 @@ bool dir_has_snapshot_copies(int folder, const struct storage_volume *volume);
 enum atl_code dir_remove_snapshot_copies(int folder, const struct storage_volume *volume,
                                          struct atl_error *err);
 
+/* dir_bitmap.c. QEMU refuses to roll back a qcow2 image with bitmaps, and to grow one with invalid bitmaps.
+ */
+enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err);
+
 /* dir_clone.c */
 struct storage_location dir_locate(const struct storage_definition *storage,
                                    const struct storage_volume *volume, struct atl_arena *arena);

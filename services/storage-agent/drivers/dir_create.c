@@ -318,6 +318,9 @@ static enum atl_code grow_file(int fd, const struct storage_volume *volume, uint
             return dir_fail(err, "cannot grow", volume->name);
         return fsync(fd) < 0 ? dir_fail(err, "cannot grow", volume->name) : ATL_OK;
     }
+    enum atl_code code = dir_remove_bitmaps(fd, err);
+    if (code != ATL_OK)
+        return code;
     char size_text[32];
     (void)snprintf(size_text, sizeof size_text, "%" PRIu64, size);
     const char *const argv[] = {

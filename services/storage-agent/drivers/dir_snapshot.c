@@ -78,6 +78,8 @@ static enum atl_code run_internal(const struct storage_snapshot *snapshot, const
                                 "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"}}";
     ATL_CLOSE_AT_EXIT int fd = -1;
     enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &fd, err);
+    if (code == ATL_OK && strcmp(action, "-a") == 0)
+        code = dir_remove_bitmaps(fd, err);
     if (code != ATL_OK)
         return code;
     const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, image, NULL};

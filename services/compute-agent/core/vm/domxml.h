@@ -30,6 +30,12 @@ struct compute_host_device {
     const char *source;
 };
 
+/* During a live restore, an NBD server provides the blocks that the volumes do not have yet. */
+struct compute_backing {
+    const char *socket;
+    const char *drives; /* "scsi0,virtio1"; their exports are named "drive-scsi0" */
+};
+
 /* Properties of the host that runs the guest. All pointers are borrowed. */
 struct compute_machine {
     const char *accel;    /* "kvm" or "tcg" */
@@ -45,6 +51,7 @@ struct compute_machine {
     const struct compute_host_device *devices;
     size_t device_count;
     const Atoll__Qemu__V1__Cpu *custom_cpu; /* replaces the `cpu` setting; NULL: none */
+    const struct compute_backing *backing;  /* NULL: none */
 };
 
 struct compute_guest {

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/vm/config.h"
+
 enum { LSI_UNITS = 7, SD_OF_SATA = 32, SD_OF_IDE = 40 };
 
 /* Maps the API's controller models to libvirt's names. */
@@ -295,6 +297,23 @@ static void disk_source(const Atoll__Qemu__V1__Drive *drive, const struct comput
     compute_xml_end(xml);
 }
 
+static void disk_backing(const struct compute_guest *guest, const char *name, struct compute_xml *xml)
+{
+    const struct compute_backing *backing = guest->machine->backing;
+    if (backing == NULL || !compute_list_has(backing->drives, name))
+        return;
+    compute_xml_begin(xml, "backingStore");
+    compute_xml_attr(xml, "type", "network");
+    compute_xml_empty(xml, "format", "type", "raw", NULL);
+    compute_xml_begin(xml, "source");
+    compute_xml_attr(xml, "protocol", "nbd");
+    compute_xml_attr(xml, "name", atl_arena_format(guest->arena, "drive-%s", name));
+    compute_xml_empty(xml, "host", "transport", "unix", "socket", backing->socket, NULL);
+    compute_xml_end(xml);
+    compute_xml_empty(xml, "backingStore", NULL);
+    compute_xml_end(xml);
+}
+
 static void disk_names(const struct compute_guest *guest, const struct compute_drive *item,
                        struct compute_xml *xml)
 {
@@ -330,6 +349,7 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
         compute_xml_attr(xml, "snapshot", "no");
     disk_driver(guest, item, volume, xml);
     disk_source(drive, volume, xml);
+    disk_backing(guest, item->name, xml);
     compute_xml_begin(xml, "target");
     compute_xml_attr(xml, "dev", target);
     compute_xml_attr(xml, "bus", disk_bus(guest->config, item->bus));

@@ -1,0 +1,184 @@
+/* A read-only NBD server for the disks of a backup. QEMU uses it as their backing image in a live restore. */
+#include <endian.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "image.h"
+#include "io/fs.h"
+
+#define SERVER_MAGIC       UINT64_C(0x4e42444d41474943)
+#define OPTION_MAGIC       UINT64_C(0x49484156454f5054)
+#define OPTION_REPLY_MAGIC UINT64_C(0x3e889045565a9)
+#define REPLY_UNSUPPORTED  UINT32_C(0x80000001)
+
+enum {
+    FIXED_NEWSTYLE = 1,
+    OPTION_GO = 7,
+    REPLY_ACK = 1,
+    REPLY_INFO = 3,
+    EXPORT_READ_ONLY = 3, /* with "has flags" */
+    REQUEST_MAGIC = 0x25609513,
+    REPLY_MAGIC = 0x67446698,
+    COMMAND_READ = 0,
+    OPTION_MAX = 8192,
+    READ_MAX = 32 << 20,
+    CLIENTS_MAX = 128,
+};
+
+struct client {
+    const struct backup_image_job *job;
+    backup_image_read_fn *read_backup;
+    void *context;
+    int fd;
+    size_t disk;
+};
+
+static atomic_int client_count;
+
+static bool receive(const struct client *client, void *bytes, size_t size)
+{
+    return atl_read_all(client->fd, bytes, size) == (ssize_t)size;
+}
+
+static bool reply_to_option(const struct client *client, uint32_t option, uint32_t type, const void *data,
+                            uint32_t size)
+{
+    const struct __attribute__((packed)) {
+        uint64_t magic;
+        uint32_t option, type, size;
+    } reply = {htobe64(OPTION_REPLY_MAGIC), htobe32(option), htobe32(type), htobe32(size)};
+    return atl_write_all(client->fd, &reply, sizeof reply) && atl_write_all(client->fd, data, size);
+}
+
+/* data: the length of the export's name, then the name. */
+static bool select_export(struct client *client, const uint8_t *data, size_t size)
+{
+    uint32_t length = 0;
+    memcpy(&length, data, sizeof length);
+    length = be32toh(length);
+    for (size_t i = 0; sizeof length + length <= size && i < client->job->disk_count; i++) {
+        const Atoll__Backup__V1__ImageDisk *disk = client->job->disks[i].spec;
+        if (disk->has_fd || strlen(disk->device) != length ||
+            memcmp(disk->device, data + sizeof length, length) != 0)
+            continue;
+        const struct __attribute__((packed)) {
+            uint16_t type;
+            uint64_t size;
+            uint16_t flags;
+        } info = {0, htobe64((disk->size_bytes + 511) / 512 * 512), htobe16(EXPORT_READ_ONLY)};
+        client->disk = i;
+        return reply_to_option(client, OPTION_GO, REPLY_INFO, &info, sizeof info) &&
+               reply_to_option(client, OPTION_GO, REPLY_ACK, "", 0);
+    }
+    return false;
+}
+
+static bool negotiate(struct client *client)
+{
+    const struct __attribute__((packed)) {
+        uint64_t server, option;
+        uint16_t flags;
+    } greeting = {htobe64(SERVER_MAGIC), htobe64(OPTION_MAGIC), htobe16(FIXED_NEWSTYLE)};
+    struct {
+        uint64_t magic;
+        uint32_t option, size;
+    } head;
+    uint8_t data[OPTION_MAX] = {0};
+    if (!atl_write_all(client->fd, &greeting, sizeof greeting) || !receive(client, data, sizeof(uint32_t)))
+        return false;
+    while (receive(client, &head, sizeof head) && be64toh(head.magic) == OPTION_MAGIC &&
+           be32toh(head.size) <= sizeof data && receive(client, data, be32toh(head.size))) {
+        if (be32toh(head.option) == OPTION_GO)
+            return select_export(client, data, be32toh(head.size));
+        if (!reply_to_option(client, be32toh(head.option), REPLY_UNSUPPORTED, "", 0))
+            break;
+    }
+    return false;
+}
+
+/* A backup that cannot be read ends the process, and with it the restore. */
+static bool answer_request(const struct client *client)
+{
+    struct __attribute__((packed)) {
+        uint32_t magic;
+        uint16_t flags, command;
+        uint64_t cookie, offset;
+        uint32_t size;
+    } request;
+    struct atl_error error = {0};
+    if (!receive(client, &request, sizeof request))
+        return false;
+    uint64_t end = client->job->disks[client->disk].spec->size_bytes;
+    uint64_t offset = be64toh(request.offset);
+    size_t size = be32toh(request.size);
+    if (be32toh(request.magic) != REQUEST_MAGIC || be16toh(request.command) != COMMAND_READ ||
+        size > READ_MAX || offset >= end)
+        return false;
+    const struct {
+        uint32_t magic, error;
+        uint64_t cookie;
+    } reply = {htobe32(REPLY_MAGIC), 0, request.cookie};
+    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(size + 1);
+    if (client->read_backup(client->context, client->disk, offset, data,
+                            size < end - offset ? size : (size_t)(end - offset), &error) != ATL_OK)
+        backup_image_exit(&error);
+    return atl_write_all(client->fd, &reply, sizeof reply) && atl_write_all(client->fd, data, size);
+}
+
+static void *serve_client(void *user)
+{
+    struct client *client = user;
+    for (bool is_open = negotiate(client); is_open;)
+        is_open = answer_request(client);
+    (void)close(client->fd);
+    free(client);
+    client_count--;
+    return NULL;
+}
+
+static enum atl_code restore_disk(const struct client *source, size_t index, struct atl_error *err)
+{
+    const struct backup_image_disk *disk = &source->job->disks[index];
+    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(BACKUP_IMAGE_CHUNK);
+    enum atl_code code = ATL_OK;
+    for (uint64_t at = 0; code == ATL_OK && at < disk->spec->size_bytes; at += BACKUP_IMAGE_CHUNK) {
+        uint64_t rest = disk->spec->size_bytes - at;
+        size_t size = rest < BACKUP_IMAGE_CHUNK ? (size_t)rest : BACKUP_IMAGE_CHUNK;
+        code = source->read_backup(source->context, index, at, data, size, err);
+        if (code == ATL_OK)
+            code = backup_image_disk_write(disk, at, data, size, err);
+    }
+    if (code == ATL_OK)
+        code = backup_image_disk_flush(disk, err);
+    (void)shutdown(disk->spec->fd, SHUT_RDWR); /* qemu-nbd must release the image; fails for a raw one */
+    return code;
+}
+
+enum atl_code backup_image_serve(const struct backup_image_job *job, backup_image_read_fn *read_backup,
+                                 void *context, struct atl_error *err)
+{
+    struct client next = {.job = job, .read_backup = read_backup, .context = context};
+    for (size_t i = 0; i < job->disk_count; i++) {
+        enum atl_code code = job->disks[i].spec->has_fd ? restore_disk(&next, i, err) : ATL_OK;
+        if (code != ATL_OK)
+            return code;
+    }
+    (void)dprintf(STDOUT_FILENO, "ready\n");
+    while ((next.fd = accept4(job->spec->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
+        pthread_t thread;
+        struct client *client = atl_new0(struct client);
+        *client = next;
+        if (++client_count > CLIENTS_MAX || pthread_create(&thread, NULL, serve_client, client) != 0) {
+            free(client);
+            return atl_fail(err, ATL_E_LIMIT, NULL, "QEMU has opened too many connections");
+        }
+        (void)pthread_detach(thread);
+    }
+    return atl_fail(err, ATL_E_IO, NULL, "cannot accept a connection of QEMU: %s", strerror(errno));
+}

@@ -1,0 +1,214 @@
+/* Writes, describes, restores and serves a snapshot in a store. */
+#include <string.h>
+
+#include "atoll/backup/v1/image.msg.h"
+#include "backup/place.h"
+#include "backup/reader.h"
+#include "backup/writer.h"
+#include "image.h"
+
+#define CONFIG_BLOB   BACKUP_IMAGE_CONFIG ".blob"
+#define FIREWALL_BLOB "fw.conf.blob"
+#define IMAGE_ENDING  ".img.fidx"
+
+_Static_assert((int)BACKUP_IMAGE_CHUNK == (int)ATL_PBS_CHUNK_BYTES, "the flags of a disk describe chunks");
+
+struct transfer {
+    const struct backup_image_job *job;
+    const struct backup_image_disk *disk;
+    uint64_t before_bytes; /* of the disks that are complete */
+};
+
+static const char *index_name(struct backup_image_job *job, const struct backup_image_disk *disk)
+{
+    return atl_arena_format(&job->arena, "%s" IMAGE_ENDING, disk->spec->device);
+}
+
+static bool on_progress(void *context, const struct atl_pbs_progress *progress)
+{
+    const struct transfer *transfer = context;
+    double share =
+        progress->total_bytes > 0 ? (double)progress->done_bytes / (double)progress->total_bytes : 1;
+    backup_image_progress(transfer->before_bytes +
+                              (uint64_t)(share * (double)transfer->disk->spec->size_bytes),
+                          transfer->job->total_bytes);
+    return true;
+}
+
+static double mib(uint64_t bytes)
+{
+    return (double)bytes / (1 << 20);
+}
+
+/* --- backup --- */
+
+static enum atl_code read_chunk(void *context, uint64_t offset, void *data, size_t size, bool *ret_zero,
+                                struct atl_error *err)
+{
+    return backup_image_disk_read(((const struct transfer *)context)->disk, offset, data, size, ret_zero,
+                                  err);
+}
+
+static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_backup *backup,
+                                 struct backup_image_disk *disk, uint64_t before_bytes, struct atl_error *err)
+{
+    const struct atl_pbs_manifest *previous = atl_pbs_backup_previous(backup);
+    struct transfer transfer = {job, disk, before_bytes};
+    struct atl_pbs_written written = {0};
+    struct atl_pbs_image image = {.name = index_name(job, disk),
+                                  .size = disk->spec->size_bytes,
+                                  .read = read_chunk,
+                                  .dirty_since = disk->spec->base_time,
+                                  .progress = on_progress,
+                                  .context = &transfer};
+    enum atl_code code = ATL_OK;
+    if (disk->spec->bitmap != NULL && previous != NULL && previous->snapshot.time == image.dirty_since)
+        code = backup_image_disk_changes(disk, &job->arena, &image.dirty, err);
+    else
+        code = backup_image_disk_map(disk, &job->arena, err);
+    if (code == ATL_OK)
+        code = atl_pbs_backup_add_image(backup, &image, &written, err);
+    if (code != ATL_OK)
+        return code;
+    backup_image_disk_release(disk);
+    backup_image_log("%s: %s, read %.1f of %.1f MiB, sent %.1f MiB", disk->spec->device,
+                     written.incremental ? "incremental" : "full", mib(written.progress.done_bytes),
+                     mib(image.size), mib(written.progress.transferred_bytes));
+    return ATL_OK;
+}
+
+static enum atl_code add_text(struct atl_pbs_backup *backup, const char *name, const char *text,
+                              struct atl_error *err)
+{
+    return text != NULL ? atl_pbs_backup_add_blob(backup, name, text, strlen(text), err) : ATL_OK;
+}
+
+enum atl_code backup_image_store_write(struct backup_image_job *job, struct atl_error *err)
+{
+    ATL_PBS_PLACE_AT_EXIT struct atl_pbs_place place = {0};
+    struct atl_pbs_backup *backup = NULL;
+    uint64_t done_bytes = 0;
+    enum atl_code code = atl_pbs_place_init(&place, job->spec->place, err);
+    const struct atl_pbs_backup_options options = {.key = place.key,
+                                                   .master_pubkey =
+                                                       job->spec->place->repository->master_pubkey,
+                                                   .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
+                                                   .threads = job->spec->workers};
+    if (code == ATL_OK)
+        code = atl_pbs_backup_begin(place.client, &place.snapshot, &options, &backup, err);
+    if (code == ATL_OK)
+        code = add_text(backup, CONFIG_BLOB, job->spec->contents->config, err);
+    if (code == ATL_OK)
+        code = add_text(backup, FIREWALL_BLOB, job->spec->contents->firewall, err);
+    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
+        code = write_image(job, backup, &job->disks[i], done_bytes, err);
+        done_bytes += job->disks[i].spec->size_bytes;
+    }
+    if (code == ATL_OK)
+        code = atl_pbs_backup_finish(backup, err);
+    atl_pbs_backup_free(backup);
+    return code;
+}
+
+/* --- reading; the reader lives until the process ends --- */
+
+static enum atl_code open_reader(struct backup_image_job *job, struct atl_pbs_reader **ret_reader,
+                                 struct atl_error *err)
+{
+    struct atl_pbs_place *place = atl_arena_new(&job->arena, struct atl_pbs_place);
+    enum atl_code code = atl_pbs_place_init(place, job->spec->place, err);
+    if (code == ATL_OK)
+        code = atl_pbs_reader_open(place->client, &place->snapshot, place->key, ret_reader, err);
+    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
+        const char *name = index_name(job, &job->disks[i]);
+        const struct atl_pbs_file *file = atl_pbs_manifest_find(atl_pbs_reader_manifest(*ret_reader), name);
+        if (file == NULL || file->size != job->disks[i].spec->size_bytes)
+            code = atl_fail(err, ATL_E_CONFLICT, NULL, "%s has changed in the snapshot", name);
+    }
+    return code;
+}
+
+static enum atl_code read_text(struct atl_pbs_reader *reader, const char *name, struct atl_arena *arena,
+                               char **ret_text, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (atl_pbs_manifest_find(atl_pbs_reader_manifest(reader), name) == NULL)
+        return ATL_OK;
+    enum atl_code code = atl_pbs_reader_get_blob(reader, name, &text, err);
+    if (code == ATL_OK && text.length > BACKUP_IMAGE_TEXT_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "%s is too large", name);
+    *ret_text = atl_arena_strdup(arena, code == ATL_OK && text.length > 0 ? text.data : "");
+    return code;
+}
+
+enum atl_code backup_image_store_describe(struct backup_image_job *job,
+                                          Atoll__Backup__V1__ImageContents *contents, struct atl_error *err)
+{
+    struct atl_pbs_reader *reader = NULL;
+    size_t capacity = 0;
+    enum atl_code code = open_reader(job, &reader, err);
+    if (code == ATL_OK)
+        code = read_text(reader, CONFIG_BLOB, &job->arena, &contents->config, err);
+    if (code == ATL_OK)
+        code = read_text(reader, FIREWALL_BLOB, &job->arena, &contents->firewall, err);
+    if (code != ATL_OK)
+        return code;
+    const struct atl_pbs_manifest *manifest = atl_pbs_reader_manifest(reader);
+    for (size_t i = 0; i < manifest->file_count; i++) {
+        const struct atl_pbs_file *file = &manifest->files[i];
+        const char *ending = strstr(file->name, IMAGE_ENDING);
+        if (ending == NULL || strcmp(ending, IMAGE_ENDING) != 0)
+            continue;
+        Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(&job->arena);
+        disk->device = atl_arena_strndup(&job->arena, file->name, (size_t)(ending - file->name));
+        disk->size_bytes = file->size;
+        pb_backup_image_contents_add_disk(contents, &job->arena, &capacity, disk);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code write_chunk(void *context, uint64_t offset, const void *data, size_t size,
+                                 struct atl_error *err)
+{
+    const struct backup_image_disk *disk = ((const struct transfer *)context)->disk;
+    if (offset + size > disk->spec->size_bytes)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than the manifest says", disk->spec->device);
+    return data != NULL ? backup_image_disk_write(disk, offset, data, size, err) : ATL_OK;
+}
+
+enum atl_code backup_image_store_restore(struct backup_image_job *job, struct atl_error *err)
+{
+    struct atl_pbs_reader *reader = NULL;
+    struct transfer transfer = {.job = job};
+    enum atl_code code = open_reader(job, &reader, err);
+    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
+        transfer.disk = &job->disks[i];
+        const struct atl_pbs_restore restore = {.name = index_name(job, transfer.disk),
+                                                .write = write_chunk,
+                                                .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
+                                                .progress = on_progress,
+                                                .context = &transfer};
+        code = atl_pbs_reader_restore(reader, &restore, NULL, err);
+        if (code == ATL_OK)
+            code = backup_image_disk_flush(transfer.disk, err);
+        transfer.before_bytes += transfer.disk->spec->size_bytes;
+    }
+    return code;
+}
+
+static enum atl_code read_view(void *context, size_t disk, uint64_t offset, void *data, size_t size,
+                               struct atl_error *err)
+{
+    return atl_pbs_view_read(((struct atl_pbs_view **)context)[disk], offset, data, size, err);
+}
+
+enum atl_code backup_image_store_serve(struct backup_image_job *job, struct atl_error *err)
+{
+    static const struct atl_pbs_view_options options = {.cache_chunks = 32, .read_ahead = 4};
+    struct atl_pbs_reader *reader = NULL;
+    struct atl_pbs_view **views = atl_arena_array(&job->arena, struct atl_pbs_view *, job->disk_count + 1);
+    enum atl_code code = open_reader(job, &reader, err);
+    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
+        code = atl_pbs_view_open(reader, index_name(job, &job->disks[i]), &options, &views[i], err);
+    return code == ATL_OK ? backup_image_serve(job, read_view, views, err) : code;
+}

@@ -1,0 +1,138 @@
+/* Backups and restores of VMs: what their methods and workers share. See docs/BACKUP-VMS.md. */
+#ifndef COMPUTE_BACKUP_VM_BACKUP_H
+#define COMPUTE_BACKUP_VM_BACKUP_H
+
+#include "backup/backup.h"
+#include "core/vm/backup.h"
+#include "disks/operation.h"
+#include "io/process.h"
+
+struct json_object;
+
+enum { COMPUTE_VM_BACKUP_DISKS_MAX = 64 };
+
+atl_task_fn compute_vm_task_backup, compute_vm_task_restore;
+
+/* --- vm_contents.c; for methods --- */
+
+typedef void compute_vm_contents_fn(const Atoll__Backup__V1__BackupPlace *place,
+                                    const Atoll__Backup__V1__ImageContents *contents, void *user);
+/*
+ * Checks that the caller may read the backup, and reads its configuration and its list of disks. Then calls
+ * fn, whose arguments live as long as the request. After an error, it answers the request instead.
+ * field: the parameter that names the backup.
+ */
+void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request, const char *field,
+                              const char *archive, compute_vm_contents_fn *fn, void *user);
+atl_handler_fn compute_vm_extract_config;
+
+/* --- vm_mover.c: atoll-backup-image and the servers of its disks --- */
+
+/* Describes the process for a job, in the arena. */
+struct atl_process_options compute_vm_mover_options(const Atoll__Backup__V1__ImageJob *job,
+                                                    struct atl_arena *arena);
+
+struct compute_vm_helper {
+    struct atl_process *process; /* NULL after its end */
+    struct atl_error error;
+};
+
+struct compute_vm_mover {
+    struct compute_vm_task *worker;
+    Atoll__Backup__V1__ImageJob *job;
+    int fds[COMPUTE_VM_BACKUP_DISKS_MAX + 1];
+    size_t fd_count;
+    struct compute_vm_helper main;
+    struct compute_vm_helper servers[COMPUTE_VM_BACKUP_DISKS_MAX]; /* qemu-nbd */
+    size_t server_count;
+    int output_fd;
+    struct atl_watch *watch;
+    struct atl_buf output;
+    atl_ns logged_at;
+    bool is_ready;
+};
+
+#define COMPUTE_VM_MOVER_AT_EXIT ATL_CLEANUP(compute_vm_mover_done)
+void compute_vm_mover_init(struct compute_vm_mover *mover, struct compute_vm_task *worker, const char *action,
+                           const Atoll__Backup__V1__BackupPlace *place);
+/* Kills the processes that still run. */
+void compute_vm_mover_done(struct compute_vm_mover *mover);
+/* Takes a descriptor, and returns its number in the helper. */
+int compute_vm_mover_pass(struct compute_vm_mover *mover, int fd);
+Atoll__Backup__V1__ImageDisk *compute_vm_mover_add_disk(struct compute_vm_mover *mover, const char *drive,
+                                                        uint64_t size_bytes);
+/* Gives the helper an image that no guest has open: directly if it is raw, otherwise through qemu-nbd. */
+ATL_MUST_CHECK enum atl_code compute_vm_mover_open_image(struct compute_vm_mover *mover,
+                                                         Atoll__Backup__V1__ImageDisk *disk, const char *path,
+                                                         const char *format, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_mover_start(struct compute_vm_mover *mover, struct atl_error *err);
+/* Waits briefly, and copies the helper's lines to the log. Errors: it has failed; ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code compute_vm_mover_step(struct compute_vm_mover *mover, struct atl_error *err);
+/* Waits until the servers have closed their images. The helper must no longer use them. */
+ATL_MUST_CHECK enum atl_code compute_vm_mover_close_images(struct compute_vm_mover *mover,
+                                                           struct atl_error *err);
+
+/* A socket in the guest's run folder. AppArmor lets QEMU use "nbd.sock" and "nbd-out.sock". */
+const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *name);
+/* These return a descriptor, or -1 with errno. Only root can connect to a new socket. */
+int compute_vm_socket_listen(const char *path);
+int compute_vm_socket_connect(const char *path);
+
+/* --- the disks of one backup --- */
+
+struct compute_vm_source {
+    const struct compute_disk *disk;
+    const char *path;
+    const char *format;
+    bool is_local;    /* a file of a storage that only this node uses */
+    const char *stem; /* of its bitmaps; NULL: it has none */
+    Atoll__Backup__V1__ImageDisk *image;
+    /* While QEMU has the disk open: */
+    const char *node;
+    const char *device; /* QOM path */
+    int scratch_fd;     /* -1: none */
+};
+
+/* vm_bitmap.c. `bitmaps` is a list as QEMU or qemu-img prints it, or NULL. */
+
+/* Sets the bitmap and the base time of the source's image, if the list has a usable bitmap. */
+void compute_vm_choose_bitmap(struct compute_vm_task *worker, struct compute_vm_source *source,
+                              struct json_object *bitmaps);
+const char *compute_vm_new_bitmap(struct compute_vm_task *worker, const struct compute_vm_source *source);
+/* Lists the bitmaps that the end of this backup makes obsolete; NULL-terminated. */
+const char **compute_vm_obsolete_bitmaps(struct compute_vm_task *worker, struct json_object *bitmaps,
+                                         bool is_complete);
+/* For an image that is neither raw nor open: reads its size and chooses its bitmap. */
+ATL_MUST_CHECK enum atl_code compute_vm_inspect_image(struct compute_vm_task *worker,
+                                                      struct compute_vm_source *source,
+                                                      struct atl_error *err);
+/* Replaces the bitmap of such an image after a complete backup. A failure is a warning. */
+void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct compute_vm_source *source);
+
+/* vm_export.c: the disks of a running guest, as they were at one moment. */
+
+/* Finds the disk in QEMU, and reads its size and bitmaps. Waits while another job uses the disk. */
+ATL_MUST_CHECK enum atl_code compute_vm_export_find(struct compute_vm_task *worker,
+                                                    struct compute_vm_source *source, struct atl_error *err);
+/* Starts the NBD server. */
+compute_vm_step_fn compute_vm_export_begin;
+/* Fixes the disk's state and exports it. The guest must be paused. */
+ATL_MUST_CHECK enum atl_code compute_vm_export_add(struct compute_vm_task *worker,
+                                                   struct compute_vm_source *source, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
+                                                       const struct compute_vm_source *source,
+                                                       struct atl_error *err);
+/* Removes the exports, the nodes and the obsolete bitmaps. Idempotent. */
+ATL_MUST_CHECK enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_complete,
+                                                   struct atl_error *err);
+
+/* Closes the descriptors that QEMU has received. Call it last, when the guest runs again. */
+void compute_vm_export_close_files(struct compute_vm_task *worker);
+
+/* --- vm_restore_live.c --- */
+
+/* Starts the guest on the backup, and copies the listed drives. The mover's job has all disks. */
+ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char *drives,
+                                                     struct atl_error *err);
+
+#endif

@@ -1,0 +1,216 @@
+/*
+ * Checks a request to restore a VM. The settings in the backup pass the same checks as those of a new VM, and
+ * the task gets only the checked settings.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/qemu/v1/work.msg.h"
+#include "backup/vm_backup.h"
+#include "core/vm/request.h"
+#include "guest/create.h"
+#include "guest/ha.h"
+#include "vm/restore.h"
+
+struct restore_op { /* in the request's arena */
+    struct compute_vm_module *qemu;
+    struct atl_request *request;
+    const Atoll__Qemu__V1__CreateRequest *in;
+    const Atoll__Qemu__V1__Config *present; /* NULL: the id is free */
+    struct compute_restore_plan plan;
+    struct atl_errors errors;
+    struct atl_error error;
+};
+
+static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
+{
+    const struct compute_agent *compute = op->qemu->compute;
+    uint32_t vmid = op->in->vmid;
+    struct compute_file file;
+    op->present = NULL;
+    if (compute_guest_file(compute, &compute_vm_kind, vmid) == NULL)
+        return ATL_OK;
+    if (!op->in->force)
+        return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
+    /* The privilege on a pool lets a user create guests, but not overwrite those of others. */
+    static const char *const any[] = {"VM.Allocate", NULL};
+    enum atl_code code = atl_authorizer_require(
+        compute->authorizer, atl_request_principal(op->request),
+        atl_arena_format(atl_request_arena(op->request), "/vms/%" PRIu32, vmid), any, err);
+    if (code == ATL_OK)
+        code = compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
+    if (code == ATL_OK)
+        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
+    if (code == ATL_OK)
+        op->present = file.main->config;
+    return code;
+}
+
+static enum atl_code check_settings(struct restore_op *op, struct atl_error *err)
+{
+    Atoll__Qemu__V1__CreateRequest whole = *op->in;
+    whole.config = op->plan.config;
+    enum atl_code code =
+        compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, whole.config, err);
+    if (code == ATL_OK)
+        code = compute_vm_check_create_permission(op->qemu, op->request, &whole, err);
+    if (code != ATL_OK)
+        return code;
+    (void)!compute_config_check(whole.config, &op->errors); /* errors are counted below */
+    compute_request_check(whole.config, NULL, whole.vmid, &op->errors);
+    if (op->errors.count > 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");
+    return ATL_OK;
+}
+
+struct uuid_search {
+    const char *uuid;
+    uint32_t except, found;
+};
+
+static void search_file(const char *path, const struct atl_file *file, void *user)
+{
+    struct uuid_search *search = user;
+    uint32_t vmid = compute_guest_vmid_from_path(path);
+    if (vmid != search->except && file->size > 0 &&
+        memmem(file->bytes, file->size, search->uuid, strlen(search->uuid)) != NULL)
+        search->found = vmid;
+}
+
+/* libvirt does not run two guests with the same UUID. */
+static void avoid_uuid_conflict(const struct restore_op *op)
+{
+    const struct compute_agent *compute = op->qemu->compute;
+    Atoll__Qemu__V1__Smbios1 *smbios = op->plan.config->smbios1;
+    char folder[COMPUTE_GUEST_PATH_MAX];
+    if (smbios == NULL || smbios->uuid == NULL || (op->in->config != NULL && op->in->config->smbios1 != NULL))
+        return;
+    struct uuid_search search = {.uuid = smbios->uuid, .except = op->in->vmid};
+    compute_guest_folder(&compute_vm_kind, compute->options.node, folder);
+    atl_tree_cache_each(compute->tree_cache, folder, search_file, &search);
+    if (search.found == 0)
+        return;
+    smbios->uuid = NULL;
+    atl_request_warn(op->request,
+                     "smbios1: the VM gets a new UUID, because VM %" PRIu32 " has that of the backup",
+                     search.found);
+}
+
+static double datacenter_limit(const struct restore_op *op)
+{
+    const char *limits = compute_datacenter(op->qemu->compute, "bwlimit", atl_request_arena(op->request));
+    const char *value = limits != NULL ? strstr(limits, "restore=") : NULL;
+    if (value == NULL && limits != NULL)
+        value = strstr(limits, "default=");
+    return value != NULL ? strtod(strchr(value, '=') + 1, NULL) : 0;
+}
+
+/* Only a user with Datastore.Allocate may exceed the limit of the backup's storage. */
+static uint64_t choose_limit(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place)
+{
+    static const char *const any[] = {"Datastore.Allocate", NULL};
+    double preset = place->restore_bwlimit > 0 ? place->restore_bwlimit : datacenter_limit(op);
+    uint64_t limit = preset > 0 && preset < 1e15 ? (uint64_t)(preset + 0.999) : 0;
+    uint64_t wanted = (uint64_t)op->in->bwlimit;
+    const char *path = atl_arena_format(atl_request_arena(op->request), "/storage/%.*s",
+                                        (int)strcspn(place->volid, ":"), place->volid);
+    if (!op->in->has_bwlimit)
+        return limit;
+    if ((wanted > 0 && wanted <= limit) || limit == 0 || compute_is_root(op->request) ||
+        atl_authorizer_require(op->qemu->compute->authorizer, atl_request_principal(op->request), path, any,
+                               NULL) == ATL_OK)
+        return wanted;
+    return limit;
+}
+
+static void start_task(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place)
+{
+    const Atoll__Qemu__V1__CreateRequest *in = op->in;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(op->qemu, op->request, in->vmid, arena);
+    spec->config = op->plan.config;
+    spec->restore = op->plan.restore;
+    spec->restore->archive = in->archive;
+    spec->operation = pb_qemu_operation_new(arena);
+    pb_qemu_restore_set_live(spec->restore, in->live_restore);
+    pb_qemu_operation_set_limit_kib_s(spec->operation, choose_limit(op, place));
+    pb_qemu_work_set_start(spec, in->start || in->live_restore);
+    pb_qemu_work_set_ha_managed(spec, in->ha_managed);
+    if (op->present != NULL) {
+        compute_task_reply(op->qemu->compute, op->request, "qmrestore",
+                           atl_arena_format(arena, "%" PRIu32, in->vmid), &spec->base);
+        return;
+    }
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_file file;
+    compute_file_new(arena, &file);
+    file.main->config->name = spec->config->name;
+    file.main->state->lock = spec->operation->stale_lock = atl_arena_strdup(arena, "restore");
+    compute_file_write(&file, &text);
+    pb_qemu_operation_set_newid(spec->operation, in->vmid);
+    const struct compute_guest_create_options options = {.compute = op->qemu->compute,
+                                                         .request = op->request,
+                                                         .kind = &compute_vm_kind,
+                                                         .vmid = in->vmid,
+                                                         .pool = in->pool,
+                                                         .spec = &spec->base,
+                                                         .reserved = &spec->reserved,
+                                                         .task_type = "qmrestore",
+                                                         .task_vmid = in->vmid};
+    compute_guest_create(&options, &text);
+}
+
+static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
+                        const Atoll__Backup__V1__ImageContents *contents, void *user)
+{
+    struct restore_op *op = user;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    enum atl_code code = check_present(op, &op->error);
+    const struct compute_restore_input input = {.contents = contents,
+                                                .overrides = op->in->config,
+                                                .present = op->present,
+                                                .vmid = op->in->vmid,
+                                                .storage = op->in->storage,
+                                                .unique = op->in->unique};
+    if (code == ATL_OK)
+        code = compute_restore_plan(&input, arena, &op->plan, &op->error);
+    if (code == ATL_OK)
+        code = check_settings(op, &op->error);
+    if (code != ATL_OK) {
+        atl_request_fail(op->request, &op->error, op->errors.count > 0 ? &op->errors : NULL);
+        return;
+    }
+    if (op->plan.omitted[0] != '\0')
+        atl_request_warn(op->request, "the backup has no data of these drives, so they are left out: %s",
+                         op->plan.omitted);
+    if (op->present != NULL && op->in->pool != NULL)
+        atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
+    avoid_uuid_conflict(op);
+    compute_vm_normalize_tags(op->qemu, op->plan.config, arena);
+    compute_vm_fill_macs(op->qemu, op->plan.config, arena);
+    start_task(op, place);
+}
+
+static void read_backup(void *user)
+{
+    struct restore_op *op = user;
+    compute_vm_read_contents(op->qemu->compute, op->request, "archive", op->in->archive, on_contents, op);
+}
+
+void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,
+                        const Atoll__Qemu__V1__CreateRequest *in)
+{
+    struct restore_op *op = atl_arena_new(atl_request_arena(request), struct restore_op);
+    op->qemu = qemu;
+    op->request = request;
+    op->in = in;
+    compute_request_normalize(in->config, atl_request_arena(request));
+    if (compute_check_pool_permission(qemu->compute, request, in->pool, &op->error) != ATL_OK ||
+        compute_ha_check_add_permission(qemu->compute, request, in->ha_managed, &op->error) != ATL_OK ||
+        compute_vm_check_config_permission(qemu, request, in->vmid, in->config, &op->error) != ATL_OK ||
+        check_present(op, &op->error) != ATL_OK ||
+        compute_vm_check_settings(qemu, request, in->vmid, in->config, &op->error) != ATL_OK)
+        atl_request_fail(request, &op->error, NULL);
+    else
+        compute_vm_look_up_volumes(qemu, request, in->config, read_backup, op);
+}

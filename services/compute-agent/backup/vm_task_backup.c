@@ -1,0 +1,419 @@
+/* The task that backs up one VM. It is an operation (disks/operation.h) with the lock `backup`. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/image.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
+#include "backup/vm_backup.h"
+#include "guest/crash.h"
+#include "io/fs.h"
+#include "tree/txn.h"
+
+enum { FIRMWARE_MAX = 64 << 20, DEFAULT_STOPWAIT_MINUTES = 10 };
+
+/* Guests' thin disks may share the file system with the scratch files, so a backup never fills it. */
+static const uint64_t reserve_max_bytes = UINT64_C(1) << 30;
+
+struct backup {
+    struct compute_vm_task *worker;
+    const Atoll__Backup__V1__GuestBackup *spec;
+    const Atoll__Backup__V1__BackupPlace *place;
+    struct compute_archive archive;
+    struct compute_vm_mover mover;
+    struct compute_vm_source sources[COMPUTE_VM_BACKUP_DISKS_MAX];
+    size_t source_count;
+    bool is_live;        /* QEMU has the disks open */
+    bool has_shut_down;  /* mode stop */
+    const char *scratch; /* the folder of the fleecing storage, or NULL */
+};
+
+static void backup_done(struct backup *backup)
+{
+    compute_vm_mover_done(&backup->mover);
+    compute_archive_close(&backup->archive);
+    for (size_t i = 0; i < backup->source_count; i++)
+        atl_close_ptr(&backup->sources[i].scratch_fd);
+}
+
+static bool has_mode(const struct backup *backup, const char *mode)
+{
+    return strcmp(backup->spec->mode, mode) == 0;
+}
+
+static bool was_running(struct compute_vm_task *worker)
+{
+    return strcmp(compute_vm_read_note(worker, "state"), "running") == 0;
+}
+
+static enum atl_code run_hook(const struct backup *backup, const char *phase, struct atl_error *err)
+{
+    return compute_backup_run_hook(backup->worker->task, backup->spec, phase, err);
+}
+
+static const char *folder_of(const char *path, struct atl_arena *arena)
+{
+    return atl_arena_strndup(arena, path, (size_t)(strrchr(path, '/') - path));
+}
+
+/* --- the contents --- */
+
+static enum atl_code add_source(struct backup *backup, const struct compute_disk *disk, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (backup->source_count == COMPUTE_VM_BACKUP_DISKS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the VM has too many disks");
+    struct compute_vm_source *source = &backup->sources[backup->source_count++];
+    *source = (struct compute_vm_source){.disk = disk,
+                                         .path = disk->volid,
+                                         .format = *disk->format != NULL ? *disk->format : "raw",
+                                         .image = compute_vm_mover_add_disk(&backup->mover, disk->name, 0),
+                                         .scratch_fd = -1};
+    enum atl_code code =
+        disk->volid[0] != '/' ? compute_vm_volume_info(worker, disk->volid, &info, err) : ATL_OK;
+    if (code == ATL_OK && info != NULL) {
+        source->path = info->path;
+        source->format = info->format;
+        source->is_local = !info->shared && (info->kind == NULL || strcmp(info->kind, "file") == 0);
+    }
+    if (backup->place->repository != NULL && disk->drive != NULL && !disk->drive->ro &&
+        !disk->drive->snapshot && info != NULL && !compute_volume_is_base(disk->volid))
+        source->stem = compute_bitmap_stem(backup->spec->storage, backup->place, disk->name, &worker->arena);
+    atl_task_log(worker->task, "include disk '%s' '%s'", disk->name, disk->volid);
+    return code;
+}
+
+static enum atl_code read_firewall(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    struct atl_file file = {0};
+    const char *path = atl_arena_format(&worker->arena, "firewall/%" PRIu32 ".fw", worker->spec->vmid);
+    enum atl_code code = atl_store_get_wait(worker->bus, path, &worker->arena, &file, err);
+    if (code == ATL_OK && file.size > 0)
+        backup->mover.job->contents->firewall = atl_arena_strndup(&worker->arena, file.bytes, file.size);
+    return code == ATL_E_ABSENT ? ATL_OK : code;
+}
+
+static enum atl_code collect_contents(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    enum atl_code code = compute_backup_write_config(&worker->file, &text, err);
+    for (const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
+         code == ATL_OK && disk->name != NULL; disk++) {
+        if (compute_backup_includes(disk))
+            code = add_source(backup, disk, err);
+        else if (compute_disk_has_state(disk))
+            atl_task_log(worker->task, "exclude disk '%s' '%s' (backup=0)", disk->name, disk->volid);
+    }
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; i < backup->source_count; i++)
+        compute_backup_write_map(backup->sources[i].disk, backup->sources[i].format, &text);
+    backup->mover.job->contents->config = atl_arena_strdup(&worker->arena, text.length > 0 ? text.data : "");
+    return read_firewall(backup, err);
+}
+
+/* --- scratch space --- */
+
+/* A small volume shows where the storage keeps the guest's files. The end of the operation frees it. */
+static enum atl_code find_fleecing_folder(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const char *volid = NULL;
+    request.storage = backup->spec->fleecing_storage;
+    request.vmid = worker->spec->vmid;
+    request.size_bytes = 4096;
+    pb_storage_alloc_request_set_purpose(&request, "images");
+    pb_storage_alloc_request_set_format(&request, "raw");
+    enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
+    if (code == ATL_OK)
+        code = compute_vm_volume_info(worker, volid, &info, err);
+    if (code != ATL_OK)
+        return code;
+    if (info->kind != NULL && strcmp(info->kind, "file") != 0)
+        return atl_fail(err, ATL_E_INVALID, "fleecing",
+                        "the fleecing storage must keep its volumes in files");
+    backup->scratch = folder_of(info->path, &worker->arena);
+    return ATL_OK;
+}
+
+/* The file loses its name at once. AppArmor still knows that name when QEMU receives the descriptor. */
+static enum atl_code open_scratch(const struct backup *backup, struct compute_vm_source *source,
+                                  struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    const char *folder = backup->scratch;
+    if (folder == NULL)
+        folder = source->is_local
+                     ? folder_of(source->path, &worker->arena)
+                     : atl_arena_format(&worker->arena, "%s/compute-agent", atl_task_state_dir(worker->task));
+    char *path = atl_arena_format(&worker->arena, "%s/.atoll-scratch-XXXXXX", folder);
+    source->scratch_fd = mkostemp(path, O_CLOEXEC);
+    if (source->scratch_fd < 0 || unlink(path) != 0 ||
+        ftruncate(source->scratch_fd, (off_t)source->image->size_bytes) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot create a scratch file in '%s': %s", folder,
+                        strerror(errno));
+    return ATL_OK;
+}
+
+static enum atl_code check_scratch(const struct backup *backup, struct atl_error *err)
+{
+    for (const struct compute_vm_source *at = backup->sources; at < backup->sources + backup->source_count;
+         at++) {
+        struct statvfs space;
+        struct stat about;
+        if (at->scratch_fd < 0 || fstatvfs(at->scratch_fd, &space) != 0 || fstat(at->scratch_fd, &about) != 0)
+            continue;
+        uint64_t reserve = (uint64_t)space.f_blocks * space.f_frsize / 100;
+        if (about.st_blocks > 0 && (uint64_t)space.f_bavail * space.f_frsize <
+                                       (reserve < reserve_max_bytes ? reserve : reserve_max_bytes))
+            return atl_fail(err, ATL_E_LIMIT, NULL,
+                            "the scratch space is full; free space for %s, or choose a fleecing storage",
+                            at->disk->name);
+    }
+    return ATL_OK;
+}
+
+/* --- the moment of the backup --- */
+
+static enum atl_code prepare_exports(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    enum atl_code code = compute_vm_export_begin(worker, err);
+    if (code == ATL_OK && backup->spec->fleecing_storage != NULL)
+        code = find_fleecing_folder(backup, err);
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
+        struct compute_vm_source *source = &backup->sources[i];
+        if (source->disk->drive == NULL)
+            continue;
+        code = compute_vm_export_find(worker, source, err);
+        if (code == ATL_OK && !source->disk->drive->ro)
+            code = open_scratch(backup, source, err);
+    }
+    return code;
+}
+
+static enum atl_code copy_firmware(struct backup *backup, const struct compute_vm_source *source,
+                                   struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf content = {0};
+    enum atl_code code = atl_fs_read(source->path, FIRMWARE_MAX, NULL, &content, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int fd = memfd_create(source->disk->name, MFD_CLOEXEC);
+    if (fd < 0 || !atl_write_all(fd, content.data, content.length))
+        return atl_fail(err, ATL_E_IO, NULL, "cannot copy %s: %s", source->disk->name, strerror(errno));
+    source->image->size_bytes = content.length;
+    pb_backup_image_disk_set_fd(source->image, compute_vm_mover_pass(&backup->mover, ATL_STEAL_FD(fd)));
+    return ATL_OK;
+}
+
+static enum atl_code hold_guest(const struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    const Atoll__Qemu__V1__AgentOptions *agent = worker->file.main->config->agent;
+    if (!was_running(worker) || backup->has_shut_down)
+        return ATL_OK;
+    bool freezes =
+        has_mode(backup, "snapshot") && agent != NULL && (!agent->has_freeze_fs || agent->freeze_fs);
+    enum atl_code code = freezes ? compute_vm_freeze(worker, err) : ATL_OK;
+    compute_crash_at_step(worker->task, "vm-backup-frozen");
+    return code == ATL_OK ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : code;
+}
+
+static enum atl_code release_guest(const struct backup *backup, struct atl_error *err)
+{
+    enum atl_code code = compute_vm_thaw(backup->worker, err);
+    if (code == ATL_OK)
+        code = compute_vm_write_note(backup->worker, "frozen", "", err);
+    return code == ATL_OK ? compute_vm_write_note(backup->worker, "restart", "", err) : code;
+}
+
+static enum atl_code capture_running(struct backup *backup, struct atl_error *err)
+{
+    bool is_snapshot = has_mode(backup, "snapshot"); /* then no script runs while the guest is paused */
+    enum atl_code code = prepare_exports(backup, err);
+    if (code == ATL_OK)
+        code = hold_guest(backup, err);
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
+        struct compute_vm_source *source = &backup->sources[i];
+        code = source->node != NULL ? compute_vm_export_add(backup->worker, source, err)
+                                    : copy_firmware(backup, source, err);
+    }
+    if (code == ATL_OK && !is_snapshot)
+        code = run_hook(backup, "pre-restart", err);
+    if (code == ATL_OK)
+        code = release_guest(backup, err);
+    if (code == ATL_OK && is_snapshot)
+        code = run_hook(backup, "pre-restart", err);
+    if (code == ATL_OK)
+        code = run_hook(backup, "post-restart", err);
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
+        if (backup->sources[i].node != NULL)
+            code = compute_vm_export_connect(&backup->mover, &backup->sources[i], err);
+    return code;
+}
+
+static enum atl_code capture_stopped(struct backup *backup, struct atl_error *err)
+{
+    enum atl_code code = run_hook(backup, "pre-restart", err);
+    if (code == ATL_OK && backup->has_shut_down) /* a simulated guest */
+        code = backup->worker->driver->resume(backup->worker->hypervisor, backup->worker->spec->vmid, err);
+    if (code == ATL_OK)
+        code = run_hook(backup, "post-restart", err);
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
+        struct compute_vm_source *source = &backup->sources[i];
+        if (strcmp(source->format, "raw") != 0)
+            code = compute_vm_inspect_image(backup->worker, source, err);
+        if (code == ATL_OK)
+            code =
+                compute_vm_mover_open_image(&backup->mover, source->image, source->path, source->format, err);
+    }
+    return code;
+}
+
+/* Mode stop: the guest starts again at once, paused, and boots as soon as the exports exist. */
+static enum atl_code restart_paused(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    int64_t minutes =
+        backup->spec->has_stopwait_minutes ? backup->spec->stopwait_minutes : DEFAULT_STOPWAIT_MINUTES;
+    enum atl_code code = compute_vm_write_note(worker, "restart", "1", err);
+    if (code == ATL_OK)
+        code = compute_vm_shut_down(worker, minutes * 60, err);
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at_step(worker->task, "vm-backup-stopped");
+    backup->has_shut_down = worker->starts_paused = true;
+    code = compute_vm_start_guest(worker, err);
+    worker->starts_paused = false;
+    return code;
+}
+
+/* --- the operation --- */
+
+static enum atl_code open_target(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_task *worker = backup->worker;
+    const Atoll__Backup__V1__GuestBackup *spec = backup->spec;
+    enum atl_code code = compute_backup_plan(worker->task, spec, "qemu", &worker->arena, &backup->place, err);
+    if (code != ATL_OK)
+        return code;
+    compute_vm_mover_init(&backup->mover, worker, "backup", backup->place);
+    Atoll__Backup__V1__ImageJob *job = backup->mover.job;
+    pb_backup_image_job_set_limit_kib_s(job, spec->bwlimit);
+    pb_backup_image_job_set_threads(job, spec->threads);
+    /* More workers than cores only cost memory. */
+    long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    pb_backup_image_job_set_workers(job, spec->max_workers < 2 * cores ? spec->max_workers : 0);
+    job->has_ionice = spec->has_ionice;
+    job->ionice = spec->ionice;
+    if (backup->place->repository != NULL)
+        return ATL_OK;
+    code = compute_archive_open(worker->task, backup->place->path, &backup->archive, err);
+    int fd = code == ATL_OK ? fcntl(backup->archive.fd, F_DUPFD_CLOEXEC, 0) : -1;
+    if (fd >= 0)
+        (void)compute_vm_mover_pass(&backup->mover, fd); /* the first descriptor */
+    else if (code == ATL_OK)
+        code = atl_fail(err, ATL_E_IO, NULL, "cannot pass the archive: %s", strerror(errno));
+    return code;
+}
+
+static enum atl_code transfer(struct backup *backup, struct atl_error *err)
+{
+    struct compute_vm_mover *mover = &backup->mover;
+    enum atl_code code = compute_vm_mover_start(mover, err);
+    while (code == ATL_OK && mover->main.process != NULL) {
+        code = compute_vm_mover_step(mover, err);
+        if (code == ATL_OK && mover->main.process != NULL)
+            code = check_scratch(backup, err);
+        compute_crash_at_step(backup->worker->task, "vm-backup-moving");
+    }
+    if (code == ATL_OK)
+        code = compute_vm_mover_close_images(mover, err);
+    if (code == ATL_OK && backup->place->repository == NULL)
+        code = compute_archive_commit(&backup->archive, backup->place->path, err);
+    return code;
+}
+
+static enum atl_code back_up(struct compute_vm_task *worker, struct atl_error *err)
+{
+    ATL_CLEANUP(backup_done)
+    struct backup backup = {.worker = worker, .spec = worker->spec->backup, .archive = {.fd = -1}};
+    enum atl_code code = open_target(&backup, err);
+    if (code == ATL_OK)
+        code = run_hook(&backup, "pre-stop", err);
+    if (code == ATL_OK && has_mode(&backup, "stop") && was_running(worker))
+        code = restart_paused(&backup, err);
+    if (code == ATL_OK)
+        code = collect_contents(&backup, err);
+    if (code != ATL_OK)
+        return code;
+    backup.is_live = worker->driver->volumes != NULL && compute_vm_is_active(worker);
+    code = backup.is_live ? capture_running(&backup, err) : capture_stopped(&backup, err);
+    if (code == ATL_OK)
+        code = transfer(&backup, err);
+    if (code != ATL_OK)
+        return code;
+    for (const struct compute_vm_source *at = backup.sources; at < backup.sources + backup.source_count; at++)
+        if (!backup.is_live && at->stem != NULL && strcmp(at->format, "qcow2") == 0)
+            compute_vm_renew_bitmap(worker, at);
+    atl_task_log(worker->task, "created '%s'", backup.place->volid);
+    (void)!compute_vm_write_note(worker, "complete", "1", NULL); /* without it, the next backup reads all */
+    return ATL_OK;
+}
+
+static enum atl_code settle_backup(struct compute_vm_task *worker, struct atl_error *err)
+{
+    struct atl_error error = {0};
+    enum atl_code code = ATL_OK;
+    if (!compute_vm_is_active(worker)) {
+        if (compute_vm_read_note(worker, "restart")[0] != '\0' &&
+            compute_vm_start_guest(worker, &error) != ATL_OK)
+            atl_task_warn(worker->task, "cannot start the guest again: %s", error.text);
+        return ATL_OK;
+    }
+    if (worker->driver->volumes != NULL)
+        code = compute_vm_export_end(worker, compute_vm_read_note(worker, "complete")[0] != '\0', err);
+    enum atl_code thawed = compute_vm_thaw(worker, code == ATL_OK ? err : NULL);
+    if (!compute_vm_is_active(worker)) /* it has just stopped */
+        return ATL_OK;
+    if (code == ATL_OK && worker->driver->volumes != NULL)
+        compute_vm_export_close_files(worker);
+    return code == ATL_OK ? thawed : code;
+}
+
+static enum atl_code check_backup(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const char *state = compute_vm_read_note(worker, "state");
+    (void)err;
+    atl_task_log(worker->task, "the VM is %s; mode: %s", state[0] != '\0' ? state : "stopped",
+                 worker->spec->backup->mode);
+    return ATL_OK;
+}
+
+enum atl_code compute_vm_task_backup(struct atl_task *task, const uint8_t *spec, size_t size,
+                                     struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    if (code != ATL_OK)
+        return code;
+    const struct compute_vm_operation operation = {.name = "vm-backup",
+                                                   .lock = "backup",
+                                                   .check = check_backup,
+                                                   .work = back_up,
+                                                   .settle = settle_backup,
+                                                   .creates_volumes =
+                                                       worker.spec->backup->fleecing_storage != NULL};
+    return compute_vm_operate(&worker, &operation, err);
+}

@@ -1,0 +1,322 @@
+/*
+ * The task that restores a VM. It is an operation (disks/operation.h) with the lock `restore`. It fills new
+ * volumes, and then one write replaces the guest's file. A live restore writes the file before the guest
+ * starts; the note "previous" then has the text that returns if the note "complete" is missing.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "atoll/backup/v1/image.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
+#include "backup/vm_backup.h"
+#include "guest/crash.h"
+#include "guest/ha.h"
+#include "io/fs.h"
+#include "io/random.h"
+#include "move/move.h"
+#include "tree/txn.h"
+
+static bool is_new_guest(const struct compute_vm_task *worker)
+{
+    return worker->spec->reserved != NULL;
+}
+
+static bool holds_reservation(const struct compute_vm_task *worker)
+{
+    return is_new_guest(worker) &&
+           atl_revision_equal(worker->guest.file.revision, atl_revision_from_message(worker->spec->reserved));
+}
+
+static enum atl_code check_restore(struct compute_vm_task *worker, struct atl_error *err)
+{
+    uint32_t vmid = worker->spec->vmid;
+    if (is_new_guest(worker) && !holds_reservation(worker))
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "VM %" PRIu32 " was changed while it was being created",
+                        vmid);
+    if (worker->file.main->config->protection)
+        return atl_fail(err, ATL_E_STATE, NULL, "unable to restore VM %" PRIu32 " - protection mode enabled",
+                        vmid);
+    if (compute_vm_is_active(worker))
+        return atl_fail(err, ATL_E_STATE, NULL, "unable to restore VM %" PRIu32 " - the VM is running", vmid);
+    const char **volumes = compute_file_volumes(&worker->file, vmid);
+    enum atl_code code = ATL_OK;
+    for (const char **volid = volumes; code == ATL_OK && *volid != NULL; volid++)
+        code = compute_volume_is_base(*volid) ? compute_vm_check_no_clones(worker, *volid, err) : ATL_OK;
+    return code == ATL_OK ? compute_vm_note_dropped(worker, volumes, err) : code;
+}
+
+/* --- volumes --- */
+
+/* Returns the format if the storage offers it. NULL selects the storage's default. */
+static char *offered_format(struct compute_vm_task *worker, char *storage, const char *format)
+{
+    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    const ProtobufCMessage *output = NULL;
+    request.storage = storage;
+    if (format == NULL || atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,
+                                        &worker->arena, &output, NULL) != ATL_OK)
+        return NULL;
+    const Atoll__Storage__V1__CheckReply *reply = (const void *)output;
+    for (size_t i = 0; i < reply->n_format; i++)
+        if (strcmp(reply->format[i], format) == 0 && strcmp(format, "subvol") != 0)
+            return reply->format[i];
+    return NULL;
+}
+
+/* QEMU does not read an allocated cluster from the backing image, so the storage's preallocation must go. */
+static enum atl_code remove_preallocation(struct compute_vm_task *worker,
+                                          const Atoll__Storage__V1__VolumeInfo *info, struct atl_error *err)
+{
+    const char *size = atl_arena_format(&worker->arena, "%" PRIu64, info->size_bytes);
+    const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", info->path, size, NULL};
+    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = 5 * ATL_MINUTE};
+    return atl_process_run(&options, NULL, NULL, err);
+}
+
+/* *live_drives: NULL, or the list of the drives that QEMU fills. These need the format qcow2. */
+static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qemu__V1__RestoredDisk *restored,
+                                const char **live_drives, struct atl_error *err)
+{
+    struct compute_vm_task *worker = mover->worker;
+    struct compute_disk *disk = compute_disk_find(worker->spec->config, restored->drive, &worker->arena);
+    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const char *volid = NULL;
+    char size[24];
+    atl_assert(disk != NULL);
+    if (*live_drives != NULL && disk->drive != NULL && !disk->drive->ro && !disk->drive->snapshot)
+        request.format = offered_format(worker, restored->storage, "qcow2");
+    bool is_live = request.format != NULL;
+    if (!is_live)
+        request.format = offered_format(worker, restored->storage, restored->format);
+    request.storage = restored->storage;
+    request.vmid = worker->spec->vmid;
+    request.size_bytes = restored->size_bytes;
+    pb_storage_alloc_request_set_purpose(&request, "images");
+    enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
+    if (code == ATL_OK)
+        code =
+            compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid, &info, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(worker->task, "%s: restoring to '%s'", disk->name, volid);
+    compute_disk_set_volume(disk, volid, &worker->arena);
+    compute_size_format(info->size_bytes, size, sizeof size);
+    if (disk->drive != NULL)
+        disk->drive->size = atl_arena_strdup(&worker->arena, size);
+    Atoll__Backup__V1__ImageDisk *image = compute_vm_mover_add_disk(mover, disk->name, restored->size_bytes);
+    if (!is_live)
+        return compute_vm_mover_open_image(mover, image, info->path, info->format, err);
+    *live_drives = compute_list_add(*live_drives, disk->name, &worker->arena);
+    return remove_preallocation(worker, info, err);
+}
+
+static enum atl_code fill_volumes(struct compute_vm_mover *mover, struct atl_error *err)
+{
+    enum atl_code code = compute_vm_mover_start(mover, err);
+    while (code == ATL_OK && mover->main.process != NULL) {
+        code = compute_vm_mover_step(mover, err);
+        compute_crash_at_step(mover->worker->task, "vm-restore-moving");
+    }
+    return code == ATL_OK ? compute_vm_mover_close_images(mover, err) : code;
+}
+
+/* A disk that cannot become a base volume stays as it is. */
+static void make_base_volumes(struct compute_vm_task *worker)
+{
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    for (size_t i = 0; worker->spec->config->template_ && i < restore->n_disk; i++) {
+        struct compute_disk *disk =
+            compute_disk_find(worker->spec->config, restore->disk[i]->drive, &worker->arena);
+        const Atoll__Storage__V1__VolumeInfo *base = NULL;
+        struct atl_error error = {0};
+        if (compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Template, disk->volid,
+                                      &base, &error) == ATL_OK)
+            compute_disk_set_volume(disk, base->volid, &worker->arena);
+        else
+            atl_task_warn(worker->task, "%s cannot have linked clones: %s", disk->name, error.text);
+    }
+}
+
+/* --- the files --- */
+
+static enum atl_code replace_config(struct compute_vm_task *worker, struct atl_error *err)
+{
+    Atoll__Qemu__V1__Config *config = worker->spec->config;
+    const Atoll__Qemu__V1__Config backed_up = *config;
+    const char *version = compute_vm_qemu_version(worker);
+    uint8_t random[COMPUTE_DEFAULTS_RANDOM];
+    struct compute_file file;
+    if (!atl_random_bytes(random, sizeof random))
+        return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
+    compute_file_new(&worker->arena, &file);
+    file.main->config = config;
+    file.main->state->lock = worker->file.main->state->lock;
+    const struct compute_defaults defaults = {
+        .random = random, .now = (int64_t)time(NULL), .qemu_version = version != NULL ? version : "0.0"};
+    compute_fill_defaults(&file, &defaults);
+    config->boot = backed_up.boot;
+    if (backed_up.vmgenid == NULL) /* the guest gets no new device */
+        config->vmgenid = NULL;
+    compute_restore_keep_volumes(worker->file.main->config, worker->spec->restore, worker->spec->vmid, &file);
+    worker->file = file;
+    compute_vm_log_ignored(worker, config);
+    return compute_vm_write_config(worker, err);
+}
+
+static void write_firewall(struct compute_vm_task *worker)
+{
+    const char *text = worker->spec->restore->firewall;
+    struct atl_revision revision = {0};
+    struct atl_error error = {0};
+    if (text == NULL)
+        return;
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    txn.patient = true;
+    atl_txn_put(&txn, atl_arena_format(&worker->arena, "firewall/%" PRIu32 ".fw", worker->spec->vmid), text,
+                strlen(text));
+    if (atl_txn_send_wait(worker->bus, &txn, 0, &revision, &error) != ATL_OK)
+        atl_task_warn(worker->task, "cannot restore the firewall rules: %s", error.text);
+}
+
+/* These notes decide which volumes are freed, so they must survive a power loss. */
+static enum atl_code write_durable_note(struct compute_vm_task *worker, const char *name, const char *text,
+                                        struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = open(atl_task_state_dir(worker->task), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum atl_code code = compute_vm_write_note(worker, name, text, err);
+    if (code == ATL_OK && (fd < 0 || syncfs(fd) != 0))
+        return atl_fail(err, ATL_E_IO, NULL, "cannot save the state of the task: %s", strerror(errno));
+    return code;
+}
+
+/* --- the operation --- */
+
+static bool can_run_live(struct compute_vm_task *worker, const Atoll__Backup__V1__BackupPlace *place)
+{
+    if (!worker->spec->restore->live || worker->spec->config->template_ || worker->driver->volumes == NULL)
+        return false;
+    if (place->repository != NULL || strcmp(place->format, "vma") == 0)
+        return true;
+    atl_task_log(worker->task, "a compressed archive can only be read from its beginning to its end, so the "
+                               "VM starts after the whole archive has been read");
+    return false;
+}
+
+static enum atl_code restore_running(struct compute_vm_mover *mover, const char *drives,
+                                     struct atl_error *err)
+{
+    struct compute_vm_task *worker = mover->worker;
+    ATL_BUF_AT_EXIT struct atl_buf previous = {0};
+    compute_file_write(&worker->file, &previous);
+    enum atl_code code = write_durable_note(worker, "previous", previous.data, err);
+    if (code == ATL_OK)
+        code = replace_config(worker, err);
+    if (code == ATL_OK)
+        code = compute_vm_restore_live(mover, drives, err);
+    return code == ATL_OK ? write_durable_note(worker, "complete", "1", err) : code;
+}
+
+static enum atl_code restore_stopped(struct compute_vm_mover *mover, struct atl_error *err)
+{
+    enum atl_code code = fill_volumes(mover, err);
+    if (code != ATL_OK)
+        return code;
+    make_base_volumes(mover->worker);
+    compute_crash_at_step(mover->worker->task, "vm-restore-filled");
+    return replace_config(mover->worker, err);
+}
+
+static enum atl_code restore_guest(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    const Atoll__Backup__V1__BackupPlace *place = NULL;
+    COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover = {0};
+    struct compute_vm_created_volumes created = {0}; /* the operation frees them after a failure */
+    enum atl_code code = compute_backup_locate(worker->task, restore->archive, &worker->arena, &place, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(worker->task, "restoring '%s'", place->volid);
+    const char *live_drives = can_run_live(worker, place) ? "" : NULL;
+    compute_vm_mover_init(&mover, worker, "restore", place);
+    pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
+    for (size_t i = 0; code == ATL_OK && i < restore->n_disk; i++)
+        code = add_volume(&mover, restore->disk[i], &live_drives, err);
+    if (code == ATL_OK)
+        code = compute_vm_create_volumes(worker, worker->spec->config, &created, err);
+    if (code == ATL_OK && live_drives != NULL && live_drives[0] != '\0')
+        code = restore_running(&mover, live_drives, err);
+    else if (code == ATL_OK)
+        code = restore_stopped(&mover, err);
+    if (code == ATL_OK)
+        write_firewall(worker);
+    return code;
+}
+
+static enum atl_code settle_restore(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const char *previous = compute_vm_read_note(worker, "previous");
+    enum atl_code code = ATL_OK;
+    if (previous[0] != '\0' && compute_vm_read_note(worker, "complete")[0] == '\0') {
+        code = compute_move_kill_qemu(worker, err);
+        compute_vm_release_devices(worker);
+        (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));
+        if (code == ATL_OK)
+            code = compute_file_read(previous, strlen(previous), &worker->arena, &worker->file, err);
+    }
+    /* Only a restored file has `meta`. The agent removes a file with this lock if the task cannot. */
+    if (code == ATL_OK && is_new_guest(worker) && worker->file.main->state->meta == NULL) {
+        worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
+        (void)!compute_vm_write_note(worker, "given-up", "1", NULL);
+    }
+    return code;
+}
+
+/* Removes the file of a new guest if the restore has not begun, or if settle_restore() has given up. */
+static void release_id(struct compute_vm_task *worker)
+{
+    struct atl_revision written = worker->guest.file.revision;
+    bool is_given_up =
+        atl_task_read_note(worker->task, atl_task_upid(worker->task), "given-up", &worker->arena)[0] != '\0';
+    if (is_new_guest(worker) && compute_vm_read_config(worker, NULL) == ATL_OK &&
+        (holds_reservation(worker) ||
+         (is_given_up && compute_guest_lock_is(worker->file.main->state->lock, "create") &&
+          atl_revision_equal(written, worker->guest.file.revision))))
+        compute_guest_undo_create(&worker->guest, NULL, 0);
+}
+
+static enum atl_code start_restored(struct compute_vm_task *worker, struct atl_error *err)
+{
+    bool starts = worker->spec->start && !worker->file.main->config->template_;
+    if (worker->spec->ha_managed) /* the HA manager starts it */
+        return compute_ha_add(worker->task, &compute_vm_kind, worker->spec->vmid, starts, err);
+    if (!starts || compute_vm_is_active(worker))
+        return ATL_OK;
+    worker->passes_lock = NULL;
+    enum atl_code code = compute_vm_lock_guest(worker, err);
+    return code == ATL_OK ? compute_vm_start_guest(worker, err) : code;
+}
+
+enum atl_code compute_vm_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
+                                      struct atl_error *err)
+{
+    static const struct compute_vm_operation operation = {.name = "vm-restore",
+                                                          .lock = "restore",
+                                                          .check = check_restore,
+                                                          .work = restore_guest,
+                                                          .settle = settle_restore,
+                                                          .creates_volumes = true};
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    if (code != ATL_OK)
+        return code;
+    code = compute_vm_operate(&worker, &operation, err);
+    if (code == ATL_OK && worker.spec->upid == NULL)
+        return start_restored(&worker, err);
+    release_id(&worker);
+    return code;
+}

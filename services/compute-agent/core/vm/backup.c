@@ -1,0 +1,274 @@
+/* The configuration of a VM inside a backup; see backup.h. */
+#include "core/vm/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/qemu/v1/work.msg.h"
+#include "core/vm/update.h"
+#include "pure/fnv.h"
+#include "pure/volid.h"
+
+#define MAP_PREFIX "#qmdump#map:"
+
+enum { STORAGE_SIZE = 101, FIRMWARE_MAX = 64 << 20 };
+
+/* --- backup --- */
+
+bool compute_backup_includes(const struct compute_disk *disk)
+{
+    return compute_disk_has_state(disk) &&
+           (disk->drive == NULL || !disk->drive->has_backup || disk->drive->backup);
+}
+
+char *compute_backup_device(const char *drive, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "drive-%s%s", drive, strcmp(drive, "tpmstate0") == 0 ? "-backup" : "");
+}
+
+enum atl_code compute_backup_write_config(const struct compute_file *file, struct atl_buf *out,
+                                          struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf whole = {0};
+    struct compute_file copy;
+    struct compute_file current;
+    compute_file_write(file, &whole);
+    enum atl_code code = compute_file_read(whole.data, whole.length, file->arena, &copy, err);
+    if (code != ATL_OK)
+        return code;
+    compute_file_new(file->arena, &current);
+    current.sections[0] = copy.sections[0];
+    current.main = copy.main;
+    current.main->config->n_unused = 0;
+    current.main->state->lock = current.main->state->parent = current.main->state->vmstate = NULL;
+    compute_file_write(&current, out);
+    return ATL_OK;
+}
+
+void compute_backup_write_map(const struct compute_disk *disk, const char *format, struct atl_buf *out)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char storage[STORAGE_SIZE];
+    bool has_storage = compute_volume_storage(disk->volid, storage, sizeof storage);
+    atl_buf_printf(out, MAP_PREFIX "%s:%s:%s:%s:\n", disk->name, compute_backup_device(disk->name, &arena),
+                   has_storage ? storage : "", format);
+}
+
+char *compute_bitmap_family(const char *storage, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "atoll-backup-%s@", storage);
+}
+
+char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPlace *place, const char *drive,
+                          struct atl_arena *arena)
+{
+    const Atoll__Backup__V1__Repository *repository = place->repository;
+    const char *origin =
+        atl_arena_format(arena, "%s %" PRIu32 " %s %s %" PRIu32 " %s", repository->server, repository->port,
+                         repository->datastore, repository->namespace_ != NULL ? repository->namespace_ : "",
+                         place->vmid, drive);
+    return atl_arena_format(arena, "%s%016" PRIx64 "-", compute_bitmap_family(storage, arena),
+                            atl_fnv64(ATL_FNV64_INIT, origin, strlen(origin)));
+}
+
+int64_t compute_bitmap_time(const char *name, const char *prefix)
+{
+    const char *dash = strrchr(name, '-');
+    return dash != NULL && strncmp(name, prefix, strlen(prefix)) == 0 ? strtoll(dash + 1, NULL, 10) : -1;
+}
+
+/* --- restore --- */
+
+struct planner {
+    const struct compute_restore_input *input;
+    struct atl_arena *arena;
+    struct compute_restore_plan plan;
+    const char *maps; /* the map lines, each after a newline */
+    size_t capacity;
+};
+
+/* Other writers put comments with their own data anywhere in the file. They are not the description. */
+static enum atl_code read_settings(struct planner *planner, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf settings = {0};
+    ATL_BUF_AT_EXIT struct atl_buf maps = {0};
+    struct compute_file file;
+    size_t count = 0;
+    for (const char *line = planner->input->contents->config; *line != '\0';) {
+        int length = (int)strcspn(line, "\n");
+        if (strncmp(line, MAP_PREFIX, strlen(MAP_PREFIX)) == 0)
+            atl_buf_printf(&maps, "\n%.*s", length, line);
+        else if (strncmp(line, "#qmdump#", 8) != 0 && strncmp(line, "#vzdump#", 8) != 0)
+            atl_buf_printf(&settings, "%.*s\n", length, line);
+        line += length + (line[length] == '\n');
+    }
+    planner->maps = atl_arena_strdup(planner->arena, maps.length > 0 ? maps.data : "");
+    const char *text = atl_arena_strdup(planner->arena, settings.length > 0 ? settings.data : "");
+    if (compute_file_read(text, strlen(text), planner->arena, &file, NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
+    file.main->config->n_unused = 0;
+    /* Each value passes the checks of a parameter. */
+    const struct compute_setting *list = compute_settings(file.main->config, planner->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct atl_error error = {0};
+        const Atoll__Qemu__V1__Config *overrides = planner->input->overrides;
+        if (compute_setting_set(planner->plan.config, list[i].name, list[i].value, planner->arena, &error) !=
+                ATL_OK &&
+            (overrides == NULL || !compute_setting_given(overrides, list[i].name)))
+            return atl_fail(err, ATL_E_INVALID, "archive", "the backup has an invalid setting %s: %s",
+                            list[i].name, error.text);
+    }
+    return ATL_OK;
+}
+
+/* Returns a field of the drive's map line: 0 the device, 1 the storage, 2 the format. NULL if it is empty. */
+static char *map_field(const struct planner *planner, const char *drive, int index)
+{
+    const char *head = atl_arena_format(planner->arena, "\n" MAP_PREFIX "%s:", drive);
+    const char *at = strstr(planner->maps, head);
+    if (at == NULL)
+        return NULL;
+    at += strlen(head);
+    for (int i = 0; i < index; i++) {
+        at += strcspn(at, ":\n");
+        at += *at == ':';
+    }
+    size_t length = strcspn(at, ":\n");
+    return length > 0 ? atl_arena_strndup(planner->arena, at, length) : NULL;
+}
+
+static const Atoll__Backup__V1__ImageDisk *find_data(const struct planner *planner, const char *drive)
+{
+    const Atoll__Backup__V1__ImageContents *contents = planner->input->contents;
+    const char *device = compute_backup_device(drive, planner->arena);
+    for (size_t i = 0; i < contents->n_disk; i++)
+        if (strcmp(contents->disk[i]->device, device) == 0)
+            return contents->disk[i];
+    return NULL;
+}
+
+static char *choose_storage(const struct planner *planner, const struct compute_disk *disk)
+{
+    char storage[STORAGE_SIZE];
+    const char *mapped = map_field(planner, disk->name, 1);
+    if (planner->input->storage != NULL)
+        return atl_arena_strdup(planner->arena, planner->input->storage);
+    const char *volid = mapped != NULL ? atl_arena_format(planner->arena, "%s:1", mapped) : disk->volid;
+    return atl_arena_strdup(planner->arena,
+                            compute_volume_storage(volid, storage, sizeof storage) ? storage : "local");
+}
+
+static enum atl_code plan_data(struct planner *planner, struct compute_disk *disk,
+                               const Atoll__Backup__V1__ImageDisk *data, struct atl_error *err)
+{
+    const Atoll__Qemu__V1__Config *overrides = planner->input->overrides;
+    if (overrides != NULL && compute_setting_given(overrides, disk->name))
+        return atl_fail(err, ATL_E_INVALID, disk->name,
+                        "%s comes from the backup; change it after the restore", disk->name);
+    if (data->size_bytes == 0 || (disk->role == COMPUTE_DISK_FIRMWARE && data->size_bytes > FIRMWARE_MAX))
+        return atl_fail(err, ATL_E_INVALID, "archive", "%s has an invalid size in the backup", disk->name);
+    Atoll__Qemu__V1__RestoredDisk *restored = pb_qemu_restored_disk_new(planner->arena);
+    restored->drive = atl_arena_strdup(planner->arena, disk->name);
+    restored->device = data->device;
+    restored->size_bytes = data->size_bytes;
+    restored->storage = choose_storage(planner, disk);
+    restored->format = disk->role == COMPUTE_DISK_FIRMWARE ? atl_arena_strdup(planner->arena, "raw")
+                                                           : map_field(planner, disk->name, 2);
+    pb_qemu_restore_add_disk(planner->plan.restore, planner->arena, &planner->capacity, restored);
+    compute_disk_set_volume(disk, atl_arena_format(planner->arena, "%s:1", restored->storage),
+                            planner->arena);
+    return ATL_OK;
+}
+
+/* A disk with backup=0 stays attached if the overwritten guest still has it. */
+static bool is_still_attached(const struct planner *planner, const struct compute_disk *disk)
+{
+    const struct compute_disk *present =
+        compute_disk_find(planner->input->present, disk->name, planner->arena);
+    return present != NULL && strcmp(present->volid, disk->volid) == 0;
+}
+
+static enum atl_code plan_disk(struct planner *planner, struct compute_disk *disk, struct atl_error *err)
+{
+    struct atl_arena *arena = planner->arena;
+    const Atoll__Backup__V1__ImageDisk *data = find_data(planner, disk->name);
+    if (disk->role == COMPUTE_DISK_CLOUDINIT)
+        compute_disk_set_volume(disk, atl_arena_format(arena, "%s:cloudinit", choose_storage(planner, disk)),
+                                arena);
+    if (!compute_disk_has_state(disk))
+        return ATL_OK;
+    if (data != NULL)
+        return plan_data(planner, disk, data, err);
+    if (map_field(planner, disk->name, 0) != NULL)
+        return atl_fail(err, ATL_E_INVALID, "archive", "the backup lacks the data of %s", disk->name);
+    if (disk->volid[0] != '/' && !is_still_attached(planner, disk)) {
+        planner->plan.omitted = compute_list_add(planner->plan.omitted, disk->name, arena);
+        compute_config_drop_disk(planner->plan.config, disk->name, arena);
+    }
+    return ATL_OK;
+}
+
+static void clear_origin(Atoll__Qemu__V1__Config *config, bool unique, struct atl_arena *arena)
+{
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives_and_state(config, arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        drives[i].drive->import_from = NULL;
+        compute_state_disk_store(config, &drives[i]);
+    }
+    if (config->vmgenid != NULL && strcmp(config->vmgenid, "0") != 0)
+        config->vmgenid = atl_arena_strdup(arena, "1"); /* generate a new one */
+    if (unique && config->smbios1 != NULL)
+        config->smbios1->uuid = NULL;
+    for (size_t i = 0; unique && i < config->n_net; i++)
+        if (config->net[i]->value != NULL)
+            config->net[i]->value->macaddr = NULL;
+}
+
+enum atl_code compute_restore_plan(const struct compute_restore_input *input, struct atl_arena *arena,
+                                   struct compute_restore_plan *ret_plan, struct atl_error *err)
+{
+    struct planner planner = {
+        .input = input,
+        .arena = arena,
+        .plan = {.config = pb_qemu_config_new(arena), .restore = pb_qemu_restore_new(arena), .omitted = ""}};
+    size_t count = 0;
+    enum atl_code code = read_settings(&planner, err);
+    if (code != ATL_OK)
+        return code;
+    clear_origin(planner.plan.config, input->unique, arena);
+    for (const struct compute_disk *disk = compute_disks(planner.plan.config, arena);
+         code == ATL_OK && disk->name != NULL; disk++)
+        code = plan_disk(&planner, compute_disk_find(planner.plan.config, disk->name, arena), err);
+    const struct compute_setting *list =
+        input->overrides != NULL ? compute_settings(input->overrides, arena, &count) : NULL;
+    for (size_t i = 0; code == ATL_OK && i < count; i++)
+        code = compute_setting_set(planner.plan.config, list[i].name, list[i].value, arena, err);
+    planner.plan.restore->firewall = input->contents->firewall;
+    if (code == ATL_OK)
+        *ret_plan = planner.plan;
+    return code;
+}
+
+static bool is_restored(const Atoll__Qemu__V1__Restore *restore, const char *drive)
+{
+    for (size_t i = 0; i < restore->n_disk; i++)
+        if (strcmp(restore->disk[i]->drive, drive) == 0)
+            return true;
+    return false;
+}
+
+void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,
+                                  const Atoll__Qemu__V1__Restore *restore, uint32_t vmid,
+                                  struct compute_file *file)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    compute_file_write(file, &text);
+    for (const struct compute_disk *disk = compute_disks(present, file->arena); disk->name != NULL; disk++) {
+        if ((disk->role == COMPUTE_DISK_DATA || disk->role == COMPUTE_DISK_UNUSED) &&
+            atl_volid_owner(disk->volid) == vmid && !is_restored(restore, disk->name) &&
+            !atl_volid_named(text.data, text.length, disk->volid))
+            compute_unused_add(file->main->config, disk->volid, file->arena);
+    }
+}

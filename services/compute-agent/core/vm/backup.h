@@ -1,0 +1,58 @@
+/* The configuration of a VM inside a backup, and the names of dirty bitmaps. Pure. */
+#ifndef COMPUTE_CORE_VM_BACKUP_H
+#define COMPUTE_CORE_VM_BACKUP_H
+
+#include "atoll/backup/v1/image.pb-c.h"
+#include "atoll/qemu/v1/work.pb-c.h"
+#include "core/vm/disks.h"
+
+/* --- backup --- */
+
+bool compute_backup_includes(const struct compute_disk *disk);
+/* The name of a disk in a backup: "drive-scsi0". */
+char *compute_backup_device(const char *drive, struct atl_arena *arena);
+/* Appends the current settings, without snapshots, pending changes, unused disks and the lock. */
+ATL_MUST_CHECK enum atl_code compute_backup_write_config(const struct compute_file *file, struct atl_buf *out,
+                                                         struct atl_error *err);
+/* Appends the line that makes a restore read the disk. */
+void compute_backup_write_map(const struct compute_disk *disk, const char *format, struct atl_buf *out);
+
+/*
+ * A bitmap records the changes since one backup. Its name is FAMILY + ORIGIN + TIME. The family names the
+ * target storage. The origin is a hash of the repository, the guest and the drive, because a volume can move.
+ */
+char *compute_bitmap_family(const char *storage, struct atl_arena *arena);
+char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPlace *place, const char *drive,
+                          struct atl_arena *arena);
+/* Returns the time of a bitmap whose name begins with `prefix`, a family or a stem. Otherwise returns -1. */
+int64_t compute_bitmap_time(const char *name, const char *prefix);
+
+/* --- restore --- */
+
+struct compute_restore_input {
+    const Atoll__Backup__V1__ImageContents *contents; /* not trusted */
+    const Atoll__Qemu__V1__Config *overrides;         /* or NULL */
+    const Atoll__Qemu__V1__Config *present;           /* of the guest that is overwritten, or NULL */
+    uint32_t vmid;
+    const char *storage; /* NULL: each disk returns to its storage */
+    bool unique;
+};
+
+struct compute_restore_plan {
+    /* A disk with data is a request for a new volume, so that it passes the checks of a creation. */
+    Atoll__Qemu__V1__Config *config;
+    Atoll__Qemu__V1__Restore *restore; /* with `disk` and `firewall` */
+    const char *omitted;               /* list of the drives that the backup has no data for */
+};
+
+/* Errors: ATL_E_INVALID. */
+ATL_MUST_CHECK enum atl_code compute_restore_plan(const struct compute_restore_input *input,
+                                                  struct atl_arena *arena,
+                                                  struct compute_restore_plan *ret_plan,
+                                                  struct atl_error *err);
+/* Keeps the volumes of the overwritten guest that the backup does not replace, as unused disks. */
+void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,
+                                  const Atoll__Qemu__V1__Restore *restore, uint32_t vmid,
+                                  struct compute_file *file);
+
+#endif
