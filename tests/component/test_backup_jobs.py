@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """vzdump, backup jobs, their reports and their commands. The node has a sendmail that only writes files."""
+import re
 import shutil
 import subprocess
 import time
@@ -13,9 +14,12 @@ from support.deploy import guests
 from support.node import NodeEnv
 from support.paths import binary
 from support.rest import ApiError, Rest, TaskError
+from support.skips import slow
 from support.wait import wait_for, wait_for_api
 
 NOT_FOUND = 5  # an exit code of atoll
+CONTAINER = 102
+RESTORE_TESTS = "/cluster/jobs/restore-test"
 NEVER = "2200-01-01"
 # Records each phase. The files fail-PHASE-VMID and hold-PHASE-VMID make it fail or wait.
 HOOK = """#!/bin/sh
@@ -46,7 +50,12 @@ class BackupJobs(unittest.TestCase):
         env.rest.post("/storage", storage="backups", type="dir", path=str(cls.dump.parent), content="backup")
         disks = {"scsi0": "local:0.004", "scsi1": "local:0.004,backup=0", "ide2": "none,media=cdrom"}
         for vmid in (100, 101):
-            env.rest.wait(env.rest.post(env.path("qemu"), vmid=vmid, name=f"vm{vmid}", memory=64, **disks))
+            env.rest.wait(env.rest.post(env.path("qemu"), vmid=vmid, name=f"vm{vmid}", memory=64, agent="1", onboot=1,
+                                        net0="virtio,bridge=vmbr0", boot="order=scsi0;net0",
+                                        **disks))
+        guests.make_images(env.node, env.quiet)
+        guests.upload_template(env.rest, env.node, env.quiet)
+        env.make_ct(CONTAINER, start=False)
 
     def setUp(self) -> None:
         for pattern in ("phases", "mail-*", "fail-*", "hold-*"):
@@ -217,6 +226,88 @@ class BackupJobs(unittest.TestCase):
         self.assertIn("job-init", self.result_of("late")["message"])
         self.assertEqual([phase[0] for phase in self.phases()], ["job-init", "job-abort"])
         self.assertIn("-i -- ops@example.org root\n", self.mails()[0])
+
+    def test_a_backup_gets_its_hooks_notes_log_and_pruning(self) -> None:
+        (self.folder / "fail-backup-start-100").touch()
+        old = self.dump / "vzdump-qemu-101-2020_01_01-00_00_00.vma"
+        self.dump.mkdir(exist_ok=True)
+        old.touch()
+        options = {"storage": "backups", "compress": "zstd", "prune-backups": "keep-last=1", "mailto": "ops@example.org"}
+        with self.assertRaisesRegex(TaskError, "1 of 2 failed; guest 100"):
+            self.rest.wait(self.start(vmid="100,101", script=self.hook, **options,
+                                      **{"notes-template": r"{{guestname}}\n{{vmid}}@{{node}} of {{cluster}}"}))
+        backup, = self.rest.get(self.env.path("storage", "backups", "content"))
+        self.assertEqual(backup["notes"], f"vm101\n101@{self.env.name} of standalone node")
+        archive, = self.dump.glob("*.vma.zst")
+        log = Path(str(archive).replace(".vma.zst", ".log"))
+        self.assertIn("INFO: pruned backups:backup/" + old.name, log.read_text())
+        phases = [phase for phase in self.phases() if phase[2] == "101"]
+        self.assertEqual([phase[0] for phase in phases],
+                         ["backup-start", "pre-stop", "pre-restart", "post-restart", "backup-end", "log-end"])
+        self.assertEqual(phases[-1][3:], ["backups", str(self.dump), "qemu", "vm101", str(archive), str(log)])
+        self.assertRegex(self.mails()[0], r"100 +vm100 +FAILED: .*\n101 +vm101 +OK")
+        self.rest.wait(self.start(vmid=101, protected=1, mailnotification="failure", **options))
+        self.assertEqual((len(list(self.dump.glob("*.protected"))), archive.exists(), len(self.mails())), (1, True, 1))
+
+    def test_commands_use_folders_and_pipes(self) -> None:
+        self.shell("mkdir out; touch out/vzdump-qemu-100-2020_01_01-00_00_00.vma;"
+                   "vzdump 100 101 -dumpdir $PWD/out --prune-backups keep-last=1")
+        self.assertEqual(sorted(file.name[:15] + file.suffix for file in (self.folder / "out").iterdir()),
+                         [f"vzdump-qemu-{vmid}.{suffix}" for vmid in (100, 101) for suffix in ("log", "vma")])
+        self.shell("qmrestore out/*-101-*.vma 201; vzdump 100 --stdout --compress zstd | qmrestore - 200")
+        self.shell(f"pct restore 202 - --storage local < <(vzdump {CONTAINER} --stdout --compress gzip)")
+        for kind, vmid, key, name in (("qemu", 200, "name", "vm100"), ("qemu", 201, "name", "vm101"),
+                                      ("lxc", 202, "hostname", f"ct{CONTAINER}")):
+            self.assertEqual(self.rest.get(self.env.path(kind, vmid, "config"))[key], name)
+            self.rest.wait(self.rest.delete(self.env.path(kind, vmid)))
+        self.assertNotEqual(self.shell("vzdump 100 --stdout >/dev/full", check=False).returncode, 0)
+        self.assertEqual([*self.folder.glob("atoll-archive-*"), *Path(self.env.node.run_dir).glob("atoll-archive-*")], [])
+
+    def temporary_guests(self) -> list[dict[str, Any]]:
+        rows = self.rest.get(self.env.path("qemu")) + self.rest.get(self.env.path("lxc"))
+        return [guest for guest in rows if int(guest["vmid"]) >= 999000000]
+
+    def volumes(self) -> list[str]:
+        return sorted(row["volid"] for row in self.rest.get(self.env.path("storage", "local", "content")))
+
+    def test_a_test_restore_reports_each_guest_and_leaves_nothing(self) -> None:
+        volumes = self.volumes()
+        self.rest.wait(self.start(vmid=f"100,{CONTAINER}", storage="backups"))
+        self.add_job("boots", RESTORE_TESTS, vmid=f"100,101,{CONTAINER}", timeout=1, mailto="ops@example.org")
+        self.rest.post(RESTORE_TESTS + "/boots/run")
+        self.assertEqual(self.result_of("boots", 240)["result"], "failed")
+        self.assertRegex(self.mails()[0], r"100 +vm100 +FAILED: the guest agent did not answer within 1 s\n"
+                                          r"101 +vm101 +FAILED: .* no backup of the guest\n102 +ct102 +OK")
+        self.assertEqual((self.temporary_guests(), self.volumes()), ([], volumes))
+
+    def test_a_killed_test_restore_is_cleaned_up(self) -> None:
+        volumes = self.volumes()
+        self.rest.wait(self.start(vmid=100, storage="backups"))
+        self.add_job("killed", RESTORE_TESTS, vmid="100", timeout=600)
+        self.rest.post(RESTORE_TESTS + "/killed/run")
+        guest, = wait_for_api("the copy to run", 120, lambda: [row for row in self.temporary_guests()
+                                                               if row["status"] == "running"])
+        config = self.rest.get(self.env.path("qemu", guest["vmid"], "config"))
+        self.assertEqual(({"net0", "onboot"} & set(config), config["boot"]), (set(), "order=scsi0"))
+        self.assertNotIn(guest["vmid"], [row["vmid"] for row in self.rest.get("/cluster/backup-info/not-backed-up")])
+        task, = self.rest.get(self.env.path("tasks"), typefilter="backuptest", source="active")
+        status = Path(self.env.node.state_dir, "tasks", "compute-agent", task["upid"], "status").read_text()
+        self.env.run("kill", "-9", re.findall(r"(?m)^pid\W+(\d+)", status)[-1])
+        self.env.wait_restarted(self.env.kill("compute-agent"), 60)
+        self.assertIn("interrupted", self.result_of("killed")["message"])
+        wait_for_api("the copy to go", 120, lambda: not self.temporary_guests() and self.volumes() == volumes)
+
+    @slow
+    def test_a_restored_vm_comes_up_when_its_agent_answers(self) -> None:
+        guests.upload_disk(self.rest, self.env.node, self.env.quiet)
+        self.env.make_vm(110, start=False)
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("qemu", 110))))
+        self.rest.wait(self.start(vmid=110, storage="backups"))
+        self.add_job("agent", RESTORE_TESTS, vmid="110")
+        self.rest.post(RESTORE_TESTS + "/agent/run")
+        run = self.result_of("agent", 400)
+        self.assertEqual(run["result"], "ok", run)
+        self.assertIn("its agent answers", self.log(run["upid"]))
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ LONG = {
     "sim.random": LongTest(65, (*HA, "tools/simulate/")),
     "clients.clients": LongTest(80, (GATEWAY, "proto/")),
     "clients.day": LongTest(240, ("tests/clients/",)),
+    "component.backup_jobs": LongTest(100, ("services/backup-agent/jobs/", "services/backup-agent/core/jobs/")),
     "component.consoles": LongTest(70, (COMPUTE + "console/", GATEWAY)),
     "component.ct_backup": LongTest(90, (COMPUTE + "backup/", COMPUTE + "ct/", "common/backup/",
                                          "services/backup-agent/mover/")),
