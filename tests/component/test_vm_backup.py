@@ -327,17 +327,9 @@ class VmBackup(unittest.TestCase):
             self.write(160, drive, "-P 1 4k 100k")
         for storage in ("files", "vault"):
             self.back_up(160, storage)
-            (self.top / "compute-agent" / "crash-at").write_text("vm-restore-pulling hold\n")  # before scsi0 is copied
-            upid = self.env.rest.post(self.env.path("qemu"), vmid=161, archive=self.backups(storage, 160)[-1], **live)
-            worker = wait_for("the held worker", 120, lambda: self.env.run(
-                "pgrep", "-r", "T", "-f", ":qmrestore:161:", check=False).stdout.strip(), 0.2)
-            self.assertEqual(self.config(161)["lock"], "restore")
-            self.qemu_io(161, "write -P 2 8k 4k")
-            self.env.run("kill", "-CONT", worker)
-            self.env.rest.wait(upid)
+            self.restore(161, storage, 160, **live)
             self.do("qemu", 161, "status", "stop")
-            run("qemu-io", "-c", "read -P 1 4k 4k", "-c", "read -P 2 8k 4k", "-c", "read -P 1 12k 92k", self.disk(161, "scsi0"))
-            for drive in ("sata0", "efidisk0"):
+            for drive in ("scsi0", "sata0", "efidisk0"):
                 self.assert_same(self.disk(160, drive), self.disk(161, drive))
         before = (self.config(161), self.volumes(161))
         self.kill_at("vm-restore-pulling", "qemu", vmid=161, archive=self.backups("files", 160)[-1], **live)
@@ -347,6 +339,23 @@ class VmBackup(unittest.TestCase):
         self.assertIn("after the whole archive", self.restore(161, "files", 160, **live))
         self.assertEqual(len(self.env.qemu_pids()), 1)
         self.do("qemu", 161, "status", "stop")
+
+    def test_a_guest_boots_and_writes_during_a_live_restore(self) -> None:
+        self.env.make_vm(162, start=False, scsihw="virtio-scsi-single", scsi0="local:0.01,iothread=1")
+        self.write(162, "scsi0", "-P 1 4k 100k")
+        self.back_up(162, "vault")
+        (self.top / "compute-agent" / "crash-at").write_text("vm-restore-pulling hold\n")
+        upid = self.env.rest.post(self.env.path("qemu"), vmid=163, archive=self.backups("vault", 162)[-1], **{"live-restore": 1})
+        worker = wait_for("the held worker", 120, lambda: self.env.run(
+            "pgrep", "-r", "T", "-f", ":qmrestore:163:", check=False).stdout.strip(), 0.2)
+        self.shell("echo kept > /mark; head -c 4096 /dev/zero | tr '\\0' '\\2' | dd of=/dev/sda bs=4k seek=2; sync", 163)
+        self.assertEqual(self.config(163)["lock"], "restore")
+        self.shell("while :; do date > /load; sync; done", 163, waits=False)
+        self.env.run("kill", "-CONT", worker)
+        self.env.rest.wait(upid)
+        self.assertEqual(self.shell("cat /mark", 163), "kept")
+        self.do("qemu", 163, "status", "stop")
+        run("qemu-io", "-c", "read -P 1 4k 4k", "-c", "read -P 2 8k 4k", "-c", "read -P 1 12k 92k", self.disk(163, "scsi0"))
 
     # --- a running guest ---
 

@@ -262,7 +262,7 @@ static enum atl_code settle_restore(struct compute_vm_task *worker, struct atl_e
     const char *previous = compute_vm_read_note(worker, "previous");
     enum atl_code code = ATL_OK;
     if (previous[0] != '\0' && compute_vm_read_note(worker, "complete")[0] == '\0') {
-        code = compute_move_kill_qemu(worker, err);
+        code = compute_vm_kill_qemu(worker, err);
         compute_vm_release_devices(worker);
         (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));
         if (code == ATL_OK)
