@@ -345,7 +345,8 @@ class VmBackup(unittest.TestCase):
         self.write(162, "scsi0", "-P 1 4k 100k")
         self.back_up(162, "vault")
         (self.top / "compute-agent" / "crash-at").write_text("vm-restore-pulling hold\n")
-        upid = self.env.rest.post(self.env.path("qemu"), vmid=163, archive=self.backups("vault", 162)[-1], **{"live-restore": 1})
+        archive = self.backups("vault", 162)[-1]
+        upid = self.env.rest.post(self.env.path("qemu"), vmid=163, archive=archive, **{"live-restore": 1})
         worker = wait_for("the held worker", 120, lambda: self.env.run(
             "pgrep", "-r", "T", "-f", ":qmrestore:163:", check=False).stdout.strip(), 0.2)
         self.shell("echo kept > /mark; head -c 4096 /dev/zero | tr '\\0' '\\2' | dd of=/dev/sda bs=4k seek=2; sync", 163)

@@ -365,6 +365,10 @@ class Devices(unittest.TestCase):
         self.power(160, "start")
         self.env.run("kill", str(self.rest.get(self.url(160, "status", "current"))["pid"]))
         wait_for_api("post-stop without a command", 60, lambda: calls()[4:] == ["pre-start", "post-start", "post-stop"])
+        self.rest.wait(self.rest.post(self.url(160, "snapshot"), snapname="cold"))
+        self.power(160, "start")
+        self.rest.wait(self.rest.post(self.url(160, "snapshot", "cold", "rollback")))
+        self.assertEqual(calls()[7:], ["pre-start", "post-start", "pre-stop", "post-stop"])
         self.start_fails(160, "pre-start.*not today",
                          hookscript=self.write_snippet("veto", "#!/bin/sh\necho not today >&2; exit 1\n", executable=1))
         self.start_fails(160, "not executable", hookscript=self.write_snippet("plain", "#!/bin/sh\n"))

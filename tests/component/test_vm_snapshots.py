@@ -144,6 +144,7 @@ class Volumes(unittest.TestCase):
             self.assertEqual(len({config[key] for config in configs}), len(configs), key)
         self.assertIn("local:7310/base-7310-disk-0.raw/7400/vm-7400-disk-0.qcow2", configs[1]["scsi0"])
         self.assertNotIn("template", configs[1])
+        self.node.do("set", self.node.guest(7400, "/resize"), disk="scsi0", size="+1M")
         self.io(7400, "read -P 7 0 64k")
         self.fails("still in use by guest", "delete", 7310, "")
         self.fails("already exists", "create", 7310, "/clone", newid=7400)

@@ -208,6 +208,7 @@ static enum atl_code check_hibernation(struct compute_vm_task *worker, struct at
 static enum atl_code hibernate(struct compute_vm_task *worker, struct atl_error *err)
 {
     const char *label = atl_arena_format(&worker->arena, "suspend-%" PRId64, (int64_t)time(NULL));
+    compute_vm_before_stop(worker);
     enum atl_code code = compute_vm_save_memory(worker, label, worker->file.main, err);
     if (code == ATL_OK)
         code = compute_vm_sync_memory(worker, worker->file.main->state->vmstate, err);
@@ -222,7 +223,7 @@ static enum atl_code settle_hibernation(struct compute_vm_task *worker, struct a
     enum atl_code code = worker->driver->stop(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
-    compute_vm_release_devices(worker);
+    compute_vm_after_stop(worker);
     compute_vm_release_volumes(worker);
     pb_qemu_state_copy_lock(worker->file.main->state, &worker->arena, "suspended");
     return ATL_OK;

@@ -252,16 +252,29 @@ static enum atl_code check_rollback(struct compute_vm_task *worker, struct atl_e
     return code == ATL_OK ? compute_vm_note_dropped(worker, volumes, err) : code;
 }
 
+static enum atl_code stop_for_rollback(struct compute_vm_task *worker, struct atl_error *err)
+{
+    enum compute_state state = COMPUTE_STOPPED;
+    bool runs = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, NULL) == ATL_OK &&
+                state != COMPUTE_STOPPED;
+    if (runs)
+        compute_vm_before_stop(worker);
+    enum atl_code code = worker->driver->stop(worker->hypervisor, worker->spec->vmid, err);
+    if (code != ATL_OK && code != ATL_E_ABSENT)
+        return code;
+    if (runs)
+        compute_vm_after_stop(worker);
+    else
+        compute_vm_release_devices(worker);
+    return ATL_OK;
+}
+
 static enum atl_code roll_back(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct atl_section *section = find_snapshot(worker);
     if (section == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", snapshot_name(worker));
-    enum atl_code code = worker->driver->stop(worker->hypervisor, worker->spec->vmid, err);
-    if (code == ATL_E_ABSENT)
-        code = ATL_OK;
-    if (code == ATL_OK)
-        compute_vm_release_devices(worker);
+    enum atl_code code = stop_for_rollback(worker, err);
     for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
          disk++) {
         if (!compute_disk_has_state(disk))

@@ -56,6 +56,35 @@ enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmi
     return ATL_OK;
 }
 
+/*
+ * In cgroup v1, a cpuset must contain those below it, and they do not follow it. So this widens the cpuset in
+ * `path`, and gives the new processors to all below. The caller's write then succeeds or reports the failure.
+ */
+static void prepare_cpusets(const char *path, const char *cpus, int depth)
+{
+    enum { DEPTH_MAX = 16 };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char old[1024];
+    if (atl_fs_read_text(path, old, sizeof old, NULL, NULL) != ATL_OK)
+        return;
+    const char *both = atl_arena_format(&arena, "%s,%.*s", cpus, (int)strcspn(old, "\n"), old);
+    const char *top = atl_arena_strndup(&arena, path, (size_t)(strrchr(path, '/') - path));
+    DIR *folder = depth < DEPTH_MAX && atl_fs_write(path, both, strlen(both), NULL, NULL) == ATL_OK
+                      ? opendir(top)
+                      : NULL;
+    if (folder == NULL)
+        return;
+    for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
+        if (entry->d_type != DT_DIR || strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        const char *below = atl_arena_format(&arena, "%s/%s/cpuset.cpus", top, entry->d_name);
+        prepare_cpusets(below, cpus, depth + 1);
+        if (atl_fs_write(below, cpus, strlen(cpus), NULL, NULL) != ATL_OK && errno != ENOENT)
+            break;
+    }
+    (void)closedir(folder); /* read-only */
+}
+
 /* The kernel rejects a memory limit above the memory+swap limit, so failed writes get a second round. */
 enum atl_code compute_ct_limits_apply(const struct compute_ct_host *host, uint32_t vmid,
                                       const Atoll__Lxc__V1__Config *config,
@@ -74,6 +103,8 @@ enum atl_code compute_ct_limits_apply(const struct compute_ct_host *host, uint32
                 continue;
             const char *path =
                 compute_ct_cgroup_path(host, vmid, limits[i].controller, limits[i].file, &arena);
+            if (host->cgroup_version == 1 && strcmp(limits[i].file, "cpuset.cpus") == 0)
+                prepare_cpusets(path, limits[i].value, 0);
             done[i] = atl_fs_write(path, limits[i].value, strlen(limits[i].value), NULL, NULL) == ATL_OK;
             if (done[i])
                 continue;

@@ -351,6 +351,8 @@ static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_req
         code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
     if (code != ATL_OK)
         return code;
+    if (strcmp(in->disk, "efidisk0") == 0 || strcmp(in->disk, "tpmstate0") == 0)
+        return atl_fail(err, ATL_E_STATE, "disk", "'%s' has a fixed size", in->disk);
     if (drive == NULL)
         return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
     const struct compute_vm_use use = {.vmid = in->vmid, .name = "disk", .volid = drive->file};

@@ -95,6 +95,9 @@ ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
 
 /* Applies pending changes and starts the guest. The caller holds the tree lock. */
 ATL_MUST_CHECK enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
+/* For an operation that ends QEMU itself: run the hook pre-stop; release the devices and run post-stop. */
+void compute_vm_before_stop(struct compute_vm_task *worker);
+void compute_vm_after_stop(struct compute_vm_task *worker);
 /* Kills the guest's QEMU process on this node, if it exists. Its unwritten blocks are lost. */
 ATL_MUST_CHECK enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err);
 /* Asks the guest to shut down, and waits up to `seconds`. Errors: ATL_E_DEADLINE. */

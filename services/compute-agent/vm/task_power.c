@@ -86,12 +86,22 @@ static const char *stop_marker(struct compute_vm_task *worker)
                                 &worker->arena);
 }
 
-static void finish_stop(struct compute_vm_task *worker)
+void compute_vm_before_stop(struct compute_vm_task *worker)
+{
+    (void)run_hook(worker, COMPUTE_PRE_STOP, NULL);
+}
+
+void compute_vm_after_stop(struct compute_vm_task *worker)
 {
     const struct atl_fs_write_options once = {.open_flags = O_CREAT | O_EXCL, .mode = 0600};
     compute_vm_release_devices(worker);
     if (atl_fs_write(stop_marker(worker), "", 0, &once, NULL) == ATL_OK)
         (void)run_hook(worker, COMPUTE_POST_STOP, NULL);
+}
+
+static void finish_stop(struct compute_vm_task *worker)
+{
+    compute_vm_after_stop(worker);
     if (!worker->spec->keep_active)
         compute_vm_release_volumes(worker);
 }
@@ -115,12 +125,32 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
     return run_hook(worker, COMPUTE_POST_START, NULL);
 }
 
+/* A guest whose `template` was cleared still has the volumes that its linked clones read. */
+static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct atl_error *err)
+{
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
+    const char *own_base = atl_arena_format(&worker->arena, ":%" PRIu32 "/base-", worker->spec->vmid);
+    for (size_t i = 0; i < count; i++) {
+        const Atoll__Qemu__V1__Drive *drive = drives[i].drive;
+        if (!drive->ro && !compute_drive_is_cdrom(drive) && drive->file != NULL &&
+            strstr(drive->file, own_base) != NULL && strchr(drive->file, '/') == strrchr(drive->file, '/'))
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                "%s is the read-only disk of a template; set template=1 again and start a full clone",
+                drives[i].name);
+    }
+    return ATL_OK;
+}
+
 enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
     Atoll__Qemu__V1__Config *config = worker->file.main->config;
     if (config->has_template_ && config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
-    enum atl_code code = compute_replica_adopt(worker, false, err);
+    enum atl_code code = check_base_volumes(worker, err);
+    if (code == ATL_OK)
+        code = compute_replica_adopt(worker, false, err);
     if (code == ATL_OK)
         code = apply_pending(worker, err);
     if (code != ATL_OK)
