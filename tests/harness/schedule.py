@@ -5,7 +5,7 @@ from typing import NamedTuple
 LIMIT_S = 50 * 60
 # Seconds for each level, in the order of a run. A level passes unused time, or its delay, on to the next level.
 BUDGET_S = {"checks": 720, "build": 5, "unit": 60, "purity": 5, "scenario": 5, "bus": 35, "fuzz": 150, "docs": 90,
-            "bench": 50, "sim": 110, "api": 100, "clients": 80, "web": 120, "component": 420, "testbed": 270, "lab": 480}
+            "bench": 50, "sim": 90, "api": 100, "clients": 200, "web": 120, "component": 360, "testbed": 230, "lab": 480}
 LEVELS = list(BUDGET_S)
 # The first long test of a level may use part of the time that no level owns. The rest is for repeated tests.
 GRACE_S = (LIMIT_S - sum(BUDGET_S.values())) // 2
@@ -27,7 +27,7 @@ LONG = {
     "sim.mutations": LongTest(20, (*HA, "tools/ha-mutations.txt", "tools/mutate-ha")),
     "sim.random": LongTest(65, (*HA, "tools/simulate/")),
     "clients.clients": LongTest(80, (GATEWAY, "proto/")),
-    "clients.day": LongTest(240, ("tests/clients/",)),
+    "clients.day": LongTest(200, ("tests/clients/",)),
     "component.backup_jobs": LongTest(100, ("services/backup-agent/jobs/", "services/backup-agent/core/jobs/")),
     "component.consoles": LongTest(70, (COMPUTE + "console/", GATEWAY)),
     "component.ct_backup": LongTest(90, (COMPUTE + "backup/", COMPUTE + "ct/", "common/backup/",
