@@ -414,7 +414,8 @@ class Archives(Case):
         self.refused("VM.Allocate", self.start_restore, 123, volid, restorer)
         self.refused("VM.Allocate", restorer.post, LXC, vmid=123, restore=0, ostemplate="local:vztmpl/busybox.tar.zst")
         self.ok(self.start_restore(121, volid, restorer, force=1))
-        self.assertEqual(volumes(121), ["vm-121-disk-2.raw"])
+        self.assertEqual(volumes(121), ["vm-121-disk-1.raw", "vm-121-disk-2.raw"])
+        self.assertEqual(rest.get(f"{LXC}/121/config")["unused0"], "local:121/vm-121-disk-1.raw", "it has no backup=1")
 
     def test_a_damaged_archive_leaves_the_existing_container_as_it_is(self) -> None:
         self.create(124)

@@ -14,6 +14,7 @@
 #include "core/ct/backup.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/slots.h"
+#include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
 #include "guest/crash.h"
@@ -160,6 +161,23 @@ static const char *build_journal(struct compute_ct_task *worker)
     return journal;
 }
 
+/* No backup has the data of these mount points, so their volumes stay. */
+static enum atl_code keep_unsaved(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
+                                  struct atl_error *err)
+{
+    for (const struct compute_ct_slot *slot = compute_ct_slots(old, &worker->arena); slot->name != NULL;
+         slot++) {
+        const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(old, slot->name);
+        if (slot->repeated || strcmp(slot->name, "rootfs") == 0 || (mp != NULL && mp->backup))
+            continue;
+        if (!compute_ct_add_unused(worker->doc.now->config, *slot->volume, &worker->arena))
+            return atl_fail(err, ATL_E_LIMIT, NULL, "no unusedN is free for '%s'", *slot->volume);
+        atl_task_log(worker->task, "%s: backups leave out '%s'; it stays as an unused volume", slot->name,
+                     *slot->volume);
+    }
+    return ATL_OK;
+}
+
 enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
                                       struct atl_error *err)
 {
@@ -172,8 +190,11 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec
         return code;
     char *journal = atl_arena_strdup(&worker.arena, build_journal(&worker));
     code = compute_ct_journal_write(&worker, "disk", journal, err);
+    const Atoll__Lxc__V1__Config *old = worker.doc.now->config;
     if (code == ATL_OK)
         code = fill_volumes(&worker, err);
+    if (code == ATL_OK)
+        code = keep_unsaved(&worker, old, err);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker.doc, "disk");
         worker.doc.now->journal = journal;

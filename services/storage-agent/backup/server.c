@@ -106,21 +106,28 @@ struct storage_server_change *storage_server_prepare(struct storage_job *job, co
 
 /* --- the first contact --- */
 
-/* Finds the newest backup in a namespace; NULL if it has none. */
+/* The newest backups of a namespace. Each may be NULL. */
+struct newest {
+    const struct atl_pbs_snapshot_info *any, *encrypted;
+};
+
 static enum atl_code find_newest(struct storage_job *job, const struct storage_definition *storage,
-                                 const char *ns, const struct atl_pbs_snapshot_info **ret_newest,
-                                 struct atl_error *err)
+                                 const char *ns, struct newest *ret_newest)
 {
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     struct atl_pbs_snapshot_info *found = NULL;
     size_t count = 0;
-    enum atl_code code = pbs_connect(storage, ns, &client, err);
+    enum atl_code code = pbs_connect(storage, ns, &client, NULL);
     if (code == ATL_OK)
-        code = atl_pbs_list_snapshots(client, NULL, NULL, &job->arena, &found, &count, err);
-    *ret_newest = NULL;
-    for (size_t i = 0; code == ATL_OK && i < count && *ret_newest == NULL; i++)
-        if (found[i].finished)
-            *ret_newest = &found[i];
+        code = atl_pbs_list_snapshots(client, NULL, NULL, &job->arena, &found, &count, NULL);
+    *ret_newest = (struct newest){0};
+    for (size_t i = count; code == ATL_OK && i > 0; i--) {
+        const struct atl_pbs_snapshot_info *one = &found[i - 1];
+        if (one->finished)
+            ret_newest->any = one;
+        if (one->finished && (one->encrypted || one->fingerprint != NULL))
+            ret_newest->encrypted = one;
+    }
     return code;
 }
 
@@ -136,9 +143,9 @@ static enum atl_code create_namespace(const struct storage_definition *storage, 
 static void choose_namespace(struct storage_job *job, const struct storage_definition *storage,
                              struct storage_server_change *change)
 {
-    const struct atl_pbs_snapshot_info *newest = NULL;
+    struct newest newest = {0};
     struct atl_error error = {0};
-    if (find_newest(job, storage, "", &newest, NULL) == ATL_OK && newest != NULL)
+    if (find_newest(job, storage, "", &newest) == ATL_OK && newest.any != NULL)
         change->warning = "the storage uses the top namespace, because that has backups already";
     else if (create_namespace(storage, change->default_namespace, &error) == ATL_OK)
         change->settings->namespace_ = atl_arena_strdup(&job->arena, change->default_namespace);
@@ -170,7 +177,7 @@ enum atl_code storage_server_probe(struct storage_job *job, struct storage_serve
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     struct storage_definition storage = *job->storage;
     struct atl_pbs_status status;
-    const struct atl_pbs_snapshot_info *newest = NULL;
+    struct newest newest = {0};
     struct atl_error error = {0};
     storage.secrets.password = change->secrets.password;
     enum atl_code code = pbs_connect(&storage, NULL, &client, &error);
@@ -182,15 +189,17 @@ enum atl_code storage_server_probe(struct storage_job *job, struct storage_serve
     if (ns == NULL)
         choose_namespace(job, &storage, change);
     else if (strcmp(ns, "/") != 0 && create_namespace(&storage, ns, &error) != ATL_OK &&
-             find_newest(job, &storage, ns, &newest, NULL) != ATL_OK)
+             find_newest(job, &storage, ns, &newest) != ATL_OK)
         return atl_fail(&job->err, ATL_E_INVALID, "namespace", "cannot create namespace '%s': %s", ns,
                         error.text);
-    if (change->secrets.key == NULL &&
-        find_newest(job, &storage, ns == NULL ? change->settings->namespace_ : NULL, &newest, NULL) ==
-            ATL_OK &&
-        newest != NULL && (newest->encrypted || newest->fingerprint != NULL))
+    if (change->secrets.key != NULL ||
+        find_newest(job, &storage, ns == NULL ? change->settings->namespace_ : NULL, &newest) != ATL_OK ||
+        newest.encrypted == NULL)
+        return ATL_OK;
+    if (newest.encrypted == newest.any)
         return continue_encryption(job, change,
-                                   newest->fingerprint != NULL ? newest->fingerprint : "(unknown)");
+                                   newest.any->fingerprint != NULL ? newest.any->fingerprint : "(unknown)");
+    change->warning = "some backups there are encrypted, but new ones are not until you set encryption-key";
     return ATL_OK;
 }
 

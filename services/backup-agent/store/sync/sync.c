@@ -152,8 +152,15 @@ static enum atl_code copy_snapshots(struct pair *pair, struct backup_sync_list s
     struct run *run = pair->run;
     size_t total = 0;
     size_t done = 0;
-    for (size_t i = 0; i < source.count; i++)
+    size_t damaged = 0;
+    for (size_t i = 0; i < source.count; i++) {
         total += source.items[i].action != BACKUP_SYNC_NOTHING;
+        damaged += source.items[i].failed;
+    }
+    if (damaged > 0)
+        backup_work_warn(run->work,
+                         "%zu snapshots of the source have failed verification; the job does not copy them",
+                         damaged);
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < source.count; i++) {
         if (source.items[i].action == BACKUP_SYNC_NOTHING)
@@ -274,6 +281,8 @@ enum atl_code backup_sync(const struct backup_work *work, const Atoll__Datastore
                       .throttle.bytes_per_second = (uint64_t)settings->rate * 1024};
     const char *top = settings->remote_ns != NULL ? settings->remote_ns : repository->ns;
     run.repository.ns = top != NULL && strcmp(top, "/") != 0 ? top : "";
+    if (settings->ns == NULL && settings->remote_ns == NULL)
+        run.local_top = run.repository.ns;
     if (!atl_pbs_namespace_valid(run.local_top))
         return atl_fail(err, ATL_E_INVALID, "ns", "'%s' is not a valid namespace", run.local_top);
     enum atl_code code = list_namespaces(&run, err);
