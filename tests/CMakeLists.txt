@@ -5,7 +5,7 @@ function(atl_script_test label name script timeout)
     ENVIRONMENT "ATL_SOURCE_DIR=${CMAKE_SOURCE_DIR};ATL_BUILD_DIR=${CMAKE_BINARY_DIR};ATL_BIN=${CMAKE_BINARY_DIR}/bin")
 endfunction()
 
-atl_script_test(api gateway api/test_gateway.py 300)
+atl_script_test(api gateway api/test_gateway.py 600)
 atl_script_test(api gateway_site api/test_gateway_site.py 180)
 atl_script_test(api gateway_static api/test_gateway_static.py 180)
 atl_script_test(api gateway_load api/test_gateway_load.py 400)

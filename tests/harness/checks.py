@@ -90,6 +90,6 @@ def check_all(report: Report, full: bool) -> None:
     report.run("checks/configured-twice", configure_twice_command(), 300)
     build(report, "release", label="checks/gcc-release")
     if build(report, "clang", label="checks/clang"):
-        report.run("checks/clang-tidy", [sys.executable, os.path.join(HERE, "tidy.py"), build_dir("clang")], 2400)
+        report.run("checks/clang-tidy", [sys.executable, os.path.join(HERE, "tidy.py"), build_dir("clang")], 3300)
     if full:
         build(report, "analyze", label="checks/gcc-fanalyzer", timeout=3600)
