@@ -10,12 +10,12 @@
 #include "replication/replication.h"
 #include "store/module.h"
 
-static const struct backup_module *const modules[BACKUP_MODULES_MAX + 1] = {
+static const struct backup_module *const modules[] = {
     &backup_jobs_module,
     &backup_store_module,
     &backup_replication_module,
-    NULL,
 };
+static_assert(ATL_COUNT(modules) <= BACKUP_MODULES_MAX, "room for all modules");
 
 enum { TASK_TYPES_MAX = 32, TASKS_RUNNING_MAX = 32 };
 
@@ -23,7 +23,7 @@ const struct atl_task_type *backup_task_types(size_t *ret_count)
 {
     static struct atl_task_type types[TASK_TYPES_MAX];
     size_t count = 0;
-    for (size_t i = 0; modules[i] != NULL; i++) {
+    for (size_t i = 0; i < ATL_COUNT(modules); i++) {
         for (size_t k = 0; k < modules[i]->task_count; k++) {
             atl_assert(count < TASK_TYPES_MAX);
             types[count++] = modules[i]->tasks[k];
@@ -36,7 +36,7 @@ const struct atl_task_type *backup_task_types(size_t *ret_count)
 static void on_task_changed(const struct atl_task_info *info, void *user)
 {
     struct backup_agent *agent = user;
-    for (size_t i = 0; i < agent->module_count; i++)
+    for (size_t i = 0; i < ATL_COUNT(modules) && i < agent->module_count; i++)
         if (modules[i]->task_changed != NULL)
             modules[i]->task_changed(agent->module_states[i], info);
 }
@@ -45,7 +45,7 @@ static const char *find_task_program(const char *type, void *user)
 {
     const struct backup_agent *agent = user;
     const char *program = NULL;
-    for (size_t i = 0; program == NULL && i < agent->module_count; i++)
+    for (size_t i = 0; program == NULL && i < ATL_COUNT(modules) && i < agent->module_count; i++)
         if (modules[i]->task_program != NULL)
             program = modules[i]->task_program(agent->module_states[i], type);
     return program;
@@ -55,7 +55,7 @@ static void on_tree_batch(void *user)
 {
     struct backup_agent *agent = user;
     atl_edits_on_cache_update(agent->edits);
-    for (size_t i = 0; i < agent->module_count; i++)
+    for (size_t i = 0; i < ATL_COUNT(modules) && i < agent->module_count; i++)
         if (modules[i]->tree_changed != NULL)
             modules[i]->tree_changed(agent->module_states[i]);
 }
@@ -86,7 +86,7 @@ enum atl_code backup_start(struct atl_program *program, void **ret_self, struct 
     agent->loop = program->loop;
     agent->bus = program->bus;
     open_tree(agent);
-    for (size_t i = 0; modules[i] != NULL; i++) {
+    for (size_t i = 0; i < ATL_COUNT(modules); i++) {
         enum atl_code code = modules[i]->open(agent, &agent->module_states[i], err);
         if (code != ATL_OK)
             return code;
@@ -112,10 +112,9 @@ void backup_stop(void *self)
         return;
     atl_tasks_close(&agent->tasks);
     atl_edits_free(&agent->edits);
-    while (agent->module_count > 0) {
-        agent->module_count--;
-        modules[agent->module_count]->close(agent->module_states[agent->module_count]);
-    }
+    for (size_t i = ATL_COUNT(modules); i > 0; i--)
+        if (i <= agent->module_count)
+            modules[i - 1]->close(agent->module_states[--agent->module_count]);
     atl_authorizer_free(&agent->authorizer);
     atl_cluster_close(&agent->cluster);
     atl_tree_cache_close(&agent->tree_cache);

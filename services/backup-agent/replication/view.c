@@ -126,7 +126,7 @@ static void forget_replica(const struct backup_replication_view *view,
     const struct atl_file *file = atl_tree_cache_get(view->agent->tree_cache, path);
     Atoll__Replication__V1__Record *record =
         file != NULL ? atl_replica_read(file->bytes, file->size, view->arena) : NULL;
-    if (atl_replica_find(record, job->section->target) == NULL)
+    if (record == NULL || atl_replica_find(record, job->section->target) == NULL)
         return;
     size_t size = 0;
     atl_replica_remove(record, job->section->target);

@@ -201,6 +201,7 @@ static bool start_if_due(struct backup_stores *stores, const Atoll__Datastore__V
                          const char *schedule, bool is_due)
 {
     struct run run = find_run(stores->file, job);
+    atl_assert(run.time != NULL);
     int64_t changed = job->sync != NULL ? job->sync->changed : job->store->changed;
     if (is_running(stores, run) ||
         !(is_due || backup_is_due(schedule, *run.time > changed ? *run.time : changed,

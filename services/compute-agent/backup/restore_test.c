@@ -110,6 +110,7 @@ static enum atl_code run_task(struct test *test, const struct atl_rpc *rpc, cons
     bool may_stop = !test->is_cleaning;
     enum atl_code code = call_method(test, rpc, more, &output, err);
     while (code == ATL_OK && info.state != ATL_TASK_STOPPED) {
+        atl_assert(output != NULL);
         const char *upid = ((const Atoll__Task__V1__TaskRef *)output)->upid;
         if (may_stop && atl_task_stopped(test->task))
             may_stop = atl_task_stop(test->reader, upid, NULL) != ATL_OK;

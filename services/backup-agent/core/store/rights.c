@@ -7,6 +7,7 @@
 
 const char *backup_namespace_below(const char *ns, const char *parent)
 {
+    atl_assert(ns != NULL);
     size_t length = strlen(parent);
     if (length == 0)
         return ns;

@@ -136,7 +136,7 @@ static enum atl_code download_files(const char *path, bool tar, const char *addr
         return atl_fail(err, ATL_E_INVALID, "filepath",
                         "choose a disk, an archive, a folder or a file to download");
     enum atl_code code = download.tree ? backup_browse_download(&browse, &download, err) : ATL_E_ABSENT;
-    if (code != ATL_OK && offered)
+    if (code != ATL_OK && offered && browse.message != NULL)
         fprintf(stderr, "the download from %s broke off: %s\n", browse.message->volid, err->text);
     return code;
 }

@@ -23,6 +23,7 @@ enum { JOB_MAX = 4 << 20, NEW_ARCHIVE_FD = 3 };
 
 static bool is_action(const struct backup_image_job *job, const char *action)
 {
+    atl_assert(job->spec != NULL);
     return strcmp(job->spec->action, action) == 0;
 }
 

@@ -57,6 +57,7 @@ static enum atl_code make_user(struct setup *setup, struct atl_error *err)
     if (code == ATL_E_ABSENT) {
         code = call_as_user(setup, &atl_rpc_access_v1_Access_CreateUser, user, ATL_COUNT(user), err);
     } else if (code == ATL_OK) {
+        atl_assert(setup->output != NULL);
         const char *comment = ((const Atoll__Access__V1__GetUserReply *)setup->output)->comment;
         if (comment == NULL || strcmp(comment, ACCOUNT_COMMENT) != 0)
             code = atl_fail(err, ATL_E_EXISTS, NULL, "user '%s' already exists for another purpose",
@@ -70,6 +71,7 @@ static enum atl_code make_user(struct setup *setup, struct atl_error *err)
 static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__CreateTokenReply *token,
                                   struct atl_error *err)
 {
+    atl_assert(token != NULL);
     const Atoll__Datastore__V1__Job *job = setup->job;
     const char *server = job->server != NULL ? job->server : "127.0.0.1";
     bool is_local = strncmp(server, "127.", 4) == 0 || strcmp(server, "::1") == 0;
