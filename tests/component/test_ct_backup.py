@@ -475,9 +475,17 @@ class Kills(Case):
         (task,) = rest.get(TASKS, source="active", typefilter="vzbackup")
         status = read(os.path.join(node.state, "tasks", "compute-agent", task["upid"], "status"))
         pid = int(re.findall(r"^pid\W+(\d+)", status, re.MULTILINE)[0])
-        node.kill("compute-agent")
-        os.kill(pid, signal.SIGKILL)
-        node.spawn("compute-agent", "--driver", "fake")
+        (waiting,) = rest.get(TASKS, source="active", typefilter="vzdump")
+        status = read(os.path.join(node.state, "tasks", "backup-agent", waiting["upid"], "status"))
+        waiter = int(re.findall(r"^pid\W+(\d+)", status, re.MULTILINE)[0])
+        os.kill(waiter, signal.SIGSTOP)  # it has the container's id, and must not prevent the repair
+        try:
+            node.kill("compute-agent")
+            os.kill(pid, signal.SIGKILL)
+            node.spawn("compute-agent", "--driver", "fake")
+            wait_for_api("the repair", 120, lambda: "lock" not in rest.get(f"{LXC}/130/config"))
+        finally:
+            os.kill(waiter, signal.SIGCONT)
         self.assert_nothing_left(130, before, "agent")
 
     def test_a_killed_restore_leaves_the_old_or_the_new_container(self) -> None:
