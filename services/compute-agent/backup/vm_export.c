@@ -247,6 +247,9 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
                 continue;
             count++; /* the command fails for an export that is already closing */
             (void)run(worker, NULL, "block-export-del", "{'id':'%s','mode':'hard'}", id);
+            /* QEMU does not give up a reply that has filled the socket until the other end is closed. */
+            if (i >= 2)
+                (void)run(worker, NULL, "closefd", "{'fdname':'%s'}", id);
         }
         if (code != ATL_OK || count == 0)
             return code;
