@@ -65,7 +65,7 @@ static const char *make_disposition(const char *name, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     atl_buf_text(&text, "attachment; filename*=UTF-8''");
-    for (size_t i = 0; name[i] != '\0' && i < 300; i++) {
+    for (size_t i = 0; i < 300 && name[i] != '\0'; i++) {
         if (strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_", name[i]) != NULL)
             atl_buf_char(&text, name[i]);
         else
