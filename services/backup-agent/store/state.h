@@ -5,9 +5,8 @@
 #define BACKUP_STORES_FILE "%s/backup-agent/stores.json"
 #define BACKUP_CERT_FILE   "%s/backup-agent/server.pem"
 #define BACKUP_KEY_FILE    "%s/backup-agent/server.key"
-#define BACKUP_GARBAGE_FILE                                                                                  \
-    "%s/backup-agent/garbage-%s" /* and the store; exists while a collection is due                          \
-                                  */
+/* Also takes the store. The file exists while a collection is due. */
+#define BACKUP_GARBAGE_FILE "%s/backup-agent/garbage-%s"
 
 #define BACKUP_TASK_PREFIX  "store"
 #define BACKUP_TASK_CREATE  "storecreate"

@@ -13,9 +13,7 @@
 #include "drivers/driver.h"
 
 /* For qemu-img: the qcow2 image in descriptor 3, without the base of a linked clone. */
-#define DIR_QCOW2_ALONE                                                                                      \
-    "json:{\"driver\":\"qcow2\",\"backing\":null,\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/"   \
-    "fd/3\"}}"
+extern const char dir_qcow2_alone[];
 
 /* Opens the storage's top folder. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_fd,

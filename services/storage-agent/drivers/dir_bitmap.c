@@ -10,6 +10,9 @@
 
 enum { INFO_MAX = 4 << 20 };
 
+const char dir_qcow2_alone[] = "json:{\"driver\":\"qcow2\",\"backing\":null,"
+                               "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"}}";
+
 static enum atl_code collect(const uint8_t *bytes, size_t size, void *user, struct atl_error *err)
 {
     struct atl_buf *info = user;
@@ -22,7 +25,7 @@ static enum atl_code collect(const uint8_t *bytes, size_t size, void *user, stru
 static enum atl_code remove_bitmap(int fd, const char *name, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    const char *const argv[] = {"qemu-img", "bitmap", "--remove", DIR_QCOW2_ALONE, name, NULL};
+    const char *const argv[] = {"qemu-img", "bitmap", "--remove", dir_qcow2_alone, name, NULL};
     enum atl_code code =
         storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, &cause);
     if (code == ATL_OK || strstr(cause.text, "not found") != NULL) /* the name was that of a snapshot */
@@ -33,7 +36,7 @@ static enum atl_code remove_bitmap(int fd, const char *name, struct atl_error *e
 enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf info = {0};
-    const char *const argv[] = {"qemu-img", "info", "--output=json", DIR_QCOW2_ALONE, NULL};
+    const char *const argv[] = {"qemu-img", "info", "--output=json", dir_qcow2_alone, NULL};
     const struct storage_filter filter = {.input = fd, .consume = collect, .user = &info};
     enum atl_code code = storage_run(
         &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .filter = &filter}, err);

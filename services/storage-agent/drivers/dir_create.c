@@ -323,7 +323,7 @@ static enum atl_code grow_file(int fd, const struct storage_volume *volume, uint
         return code;
     char size_text[32];
     (void)snprintf(size_text, sizeof size_text, "%" PRIu64, size);
-    const char *const argv[] = {"qemu-img", "resize", "-q", DIR_QCOW2_ALONE, size_text, NULL};
+    const char *const argv[] = {"qemu-img", "resize", "-q", dir_qcow2_alone, size_text, NULL};
     struct storage_run run = {.argv = argv, .fds = &fd, .fd_count = 1, .timeout = tool_timeout};
     return storage_run(&run, err);
 }
