@@ -11,7 +11,7 @@
 #include "backup/progress.h"
 #include "backup/session.h"
 
-/* Where the stored bytes come from. The get functions are thread-safe and replace the content of `bytes`. */
+/* The source of the stored bytes. The get functions are thread-safe and replace the content of `bytes`. */
 struct atl_pbs_source {
     enum atl_code (*get_file)(void *context, const char *name, struct atl_buf *bytes, struct atl_error *err);
     enum atl_code (*get_chunk)(void *context, const struct atl_pbs_digest *digest, struct atl_buf *bytes,

@@ -38,7 +38,7 @@ enum atl_code atl_pbs_session_get_previous(struct atl_pbs_session *session, cons
 {
     enum atl_code code = download(session, "/previous", "archive-name", name, bytes, err);
     if (code == ATL_E_INVALID || code == ATL_E_ABSENT)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "there is no previous backup of %s", name);
+        return atl_fail(err, ATL_E_ABSENT, NULL, "%s has no previous backup", name);
     return code;
 }
 

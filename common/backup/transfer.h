@@ -1,4 +1,4 @@
-/* What the threads of one transfer share: the first error, the progress and the speed limit. */
+/* The shared state of the threads of one transfer: the first error, the progress and the speed limit. */
 #ifndef ATL_BACKUP_TRANSFER_H
 #define ATL_BACKUP_TRANSFER_H
 

@@ -185,7 +185,7 @@ enum atl_code atl_pbs_backup_previous_index(struct atl_pbs_backup *backup, const
 {
     const struct atl_pbs_file *file = atl_pbs_manifest_find(&backup->previous, name);
     if (!file || (file->crypt_mode == ATL_PBS_CRYPT_ENCRYPT) != (backup->key != NULL))
-        return atl_fail(err, ATL_E_ABSENT, NULL, "there is no previous backup of %s with the same key", name);
+        return atl_fail(err, ATL_E_ABSENT, NULL, "%s has no previous backup with the same key", name);
     struct atl_pbs_index *slot = &backup->previous_indexes[file - backup->previous.files];
     pthread_mutex_lock(&backup->state.lock);
     bool loaded = slot->digests != NULL;

@@ -34,7 +34,7 @@ void atl_pbs_backup_free(struct atl_pbs_backup *backup);   /* accepts NULL */
 const struct atl_pbs_manifest *atl_pbs_backup_previous(const struct atl_pbs_backup *backup);
 /*
  * An index of that snapshot, checked against its manifest; borrowed from the backup. Its chunks count as
- * known. Errors: ABSENT there is no usable index; the backup can go on.
+ * known. Errors: ABSENT no usable index exists; the backup can go on.
  */
 ATL_MUST_CHECK enum atl_code atl_pbs_backup_previous_index(struct atl_pbs_backup *backup, const char *name,
                                                            const struct atl_pbs_index **ret_index,

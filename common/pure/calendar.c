@@ -233,7 +233,7 @@ static int64_t next_reading(const struct atl_calendar *calendar, int64_t after)
     return -1;
 }
 
-/* Returns the first time in (from, to] whose offset differs from `offset`. */
+/* Returns the first time in (from, to] with another offset than `offset`. */
 static int64_t find_change(atl_zone_fn *zone, int64_t from, int64_t to, int64_t offset)
 {
     while (to - from > 1) {

@@ -1,4 +1,4 @@
-/* Where the tree keeps the state of backup jobs: one atoll.backup.v1.JobState for each job. */
+/* The files in the tree with the state of backup jobs: one atoll.backup.v1.JobState for each job. */
 #ifndef ATL_PURE_JOB_STATE_H
 #define ATL_PURE_JOB_STATE_H
 

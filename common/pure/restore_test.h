@@ -1,4 +1,4 @@
-/* How services recognise the temporary guest of a test restore. */
+/* The marks of the temporary guest of a test restore. */
 #ifndef ATL_PURE_RESTORE_TEST_H
 #define ATL_PURE_RESTORE_TEST_H
 

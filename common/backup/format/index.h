@@ -27,7 +27,7 @@ struct atl_pbs_index {
 #define ATL_PBS_INDEX_AT_EXIT ATL_CLEANUP(atl_pbs_index_done)
 void atl_pbs_index_done(struct atl_pbs_index *index);
 
-/* Makes a fixed index whose digests are all zero. Errors: INVALID chunk size; LIMIT too many chunks. */
+/* Makes a fixed index with all digests zero. Errors: INVALID chunk size; LIMIT too many chunks. */
 ATL_MUST_CHECK enum atl_code atl_pbs_index_init_fixed(struct atl_pbs_index *index, uint64_t size,
                                                       uint64_t chunk_size, struct atl_error *err);
 /* Appends to a dynamic index. Errors: INVALID `size` is not 1 to 16 MiB; LIMIT too many chunks. */

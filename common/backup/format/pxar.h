@@ -61,7 +61,7 @@ struct atl_pxar_entry {
     struct atl_key stamp;
 };
 
-/* Returns a copy whose texts and attributes are in the arena. */
+/* Returns a copy with its texts and attributes in the arena. */
 struct atl_pxar_entry atl_pxar_entry_copy(const struct atl_pxar_entry *entry, struct atl_arena *arena);
 
 /* --- reading --- */

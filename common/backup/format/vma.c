@@ -86,7 +86,7 @@ struct blobs {
     size_t size;
 };
 
-/* Returns the blob whose offset is stored at `field`, or NULL. Only its length is little-endian. */
+/* `field` holds the offset of a blob. Returns the blob, or NULL. Only its length is little-endian. */
 static const uint8_t *find_blob(const struct blobs *blobs, const uint8_t *field, size_t *ret_size)
 {
     uint64_t offset = get_number(field, 4);

@@ -188,7 +188,7 @@ enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
     return code;
 }
 
-/* Reads the guest's file into run->guest, whose node is NULL if the guest does not exist. */
+/* Reads the guest's file into run->guest. Its node is NULL if the guest does not exist. */
 static enum atl_code read_guest(struct backup_run *run, uint32_t vmid, struct atl_error *err)
 {
     struct atl_arena *arena = &run->turn_arena;

@@ -15,7 +15,7 @@ struct backup_run {
     int lock_fd;
     struct atl_arena arena;
     struct atl_arena turn_arena; /* emptied after each guest */
-    struct backup_guest guest;   /* whose turn it is */
+    struct backup_guest guest;   /* the current guest */
     const char *name;            /* of that guest */
     struct atl_buf log;          /* of that guest */
     struct atl_buf summary;      /* one line for each guest */

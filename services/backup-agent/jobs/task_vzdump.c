@@ -69,7 +69,7 @@ static enum atl_code run_phase(const struct dump *dump, const char *phase, struc
     return backup_run_task(dump->run, &atl_rpc_backup_v1_GuestBackups_RunHook, &request.base, err);
 }
 
-/* For a phase whose failure changes nothing any more. */
+/* For a late phase: its failure does not change the result. */
 static void run_last_phase(const struct dump *dump, const char *phase)
 {
     struct atl_error error = {0};

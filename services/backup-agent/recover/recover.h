@@ -11,7 +11,7 @@ struct backup_recover {
     char **operands;               /* behind the store; ends with NULL */
 };
 
-/* A snapshot in the store, and its manifest, whose signature is not checked. */
+/* A snapshot in the store, and its manifest. The signature is not checked. */
 struct backup_recover_snapshot {
     struct atl_pbs_source source;
     struct atl_pbs_snapshot name;

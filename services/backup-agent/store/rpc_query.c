@@ -17,7 +17,7 @@ struct backup_query { /* lives as long as the request */
     struct backup_stores *stores;
     struct atl_request *request;
     struct atl_process *process;
-    Atoll__Datastore__V1__ListReply list; /* the stores whose usage is wanted; empty for snapshots */
+    Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for snapshots */
 };
 
 void backup_queries_done(struct backup_stores *stores)

@@ -1,4 +1,4 @@
-/* The service StoreServer: what atoll-backup-store asks of the agent. */
+/* The service StoreServer: the calls of atoll-backup-store to the agent. */
 #include "atoll/access/v1/access.msg.h"
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"

@@ -49,7 +49,7 @@ static enum atl_code check_remote(const struct backup_stores *stores, const char
         line += strcspn(line, "\n");
         line += *line == '\n';
     }
-    return atl_fail(err, ATL_E_INVALID, "remote", "there is no storage '%s' of type pbs", storage);
+    return atl_fail(err, ATL_E_INVALID, "remote", "'%s' is not a storage of type pbs", storage);
 }
 
 void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -1,4 +1,4 @@
-/* What the files of the store module share. All functions run in the agent's loop. */
+/* The shared declarations of the store module. All functions run in the agent's loop. */
 #ifndef BACKUP_STORE_STORES_H
 #define BACKUP_STORE_STORES_H
 

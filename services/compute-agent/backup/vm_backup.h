@@ -1,4 +1,4 @@
-/* Backups and restores of VMs: what their methods and workers share. See docs/BACKUP-VMS.md. */
+/* Backups and restores of VMs: declarations for their methods and workers. See docs/BACKUP-VMS.md. */
 #ifndef COMPUTE_BACKUP_VM_BACKUP_H
 #define COMPUTE_BACKUP_VM_BACKUP_H
 
@@ -19,7 +19,7 @@ typedef void compute_vm_contents_fn(const Atoll__Backup__V1__BackupPlace *place,
                                     const Atoll__Backup__V1__ImageContents *contents, void *user);
 /*
  * Checks that the caller may read the backup, and reads its configuration and its list of disks. Then calls
- * fn, whose arguments live as long as the request. After an error, it answers the request instead.
+ * fn. Its arguments live as long as the request. After an error, it answers the request instead.
  * field: the parameter that names the backup.
  */
 void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request, const char *field,

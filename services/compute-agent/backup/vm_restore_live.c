@@ -1,4 +1,4 @@
-/* A live restore: the VM runs on empty volumes whose backing image is the backup, while QEMU fills them. */
+/* A live restore: the VM runs on empty volumes, with the backup as backing image, while QEMU fills them. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>

@@ -75,7 +75,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_clone(struct compute_ct_task *worker, st
 ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
 /* Creates the volumes that worker->doc gives as STORAGE:SIZE. After a failure, some of them may exist. */
 ATL_MUST_CHECK enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
-/* Applies `start` and `ha-managed` to a container whose file is complete. */
+/* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
 atl_task_fn compute_ct_task_remote; /* in move/ */

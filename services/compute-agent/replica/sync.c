@@ -106,7 +106,7 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
     return replica;
 }
 
-/* The write of the record decides. Whoever uses the replica next completes the steps after it. */
+/* The write of the record decides. The next user of the replica completes the steps after it. */
 static enum atl_code commit_replica(struct compute_replica_sync *sync, struct atl_error *err)
 {
     struct compute_vm_task *worker = sync->worker;

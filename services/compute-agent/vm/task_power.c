@@ -125,7 +125,7 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
     return run_hook(worker, COMPUTE_POST_START, NULL);
 }
 
-/* A guest whose `template` was cleared still has the volumes that its linked clones read. */
+/* After `template` is cleared, a guest still has the volumes that its linked clones read. */
 static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct atl_error *err)
 {
     size_t count = 0;

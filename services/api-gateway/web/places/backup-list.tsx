@@ -20,7 +20,7 @@ export const CONTENT = '/nodes/{node}/storage/{storage}/content';
 
 interface BackupListProps {
     node: string;
-    /** The guest whose backups these are; without it, the list belongs to `storage`. */
+    /** The guest of these backups; without it, the list belongs to `storage`. */
     vmid?: number;
     storage?: string;
     read: () => Promise<Row[]>;

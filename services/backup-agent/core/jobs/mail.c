@@ -1,4 +1,4 @@
-/* Who gets the report of a backup by mail; see mail.h. */
+/* The mail recipients of a backup report; see mail.h. */
 #include "core/jobs/mail.h"
 
 #include <string.h>

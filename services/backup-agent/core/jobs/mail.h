@@ -1,4 +1,4 @@
-/* Who gets the report of a backup by mail. Pure. */
+/* The mail recipients of a backup report. Pure. */
 #ifndef BACKUP_CORE_JOBS_MAIL_H
 #define BACKUP_CORE_JOBS_MAIL_H
 

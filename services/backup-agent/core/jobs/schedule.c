@@ -98,7 +98,7 @@ static void miss(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *r
     set_result(schedule, run, "missed", reason);
 }
 
-/* A guest that does not exist goes to the job's node, or to this one, whose task reports it. */
+/* A guest that does not exist goes to the job's node, or to this one. The task reports it. */
 static const char *node_of(const struct backup_schedule *schedule, const struct backup_guest *guest)
 {
     const char *only = schedule->job->timing->node;

@@ -22,7 +22,7 @@ struct backup_schedule {
     atl_zone_fn *zone;
     struct atl_arena *arena;
     bool changed;           /* the state must be stored */
-    struct atl_list missed; /* nodes whose result has just become "missed" */
+    struct atl_list missed; /* nodes with the new result "missed" */
 };
 
 /* Returns the state in the bytes, or a new one if there are none or they are damaged. */

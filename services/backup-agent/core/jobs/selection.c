@@ -1,4 +1,4 @@
-/* Which guests and volumes a backup covers; see selection.h. */
+/* Selects the guests and volumes of a backup; see selection.h. */
 #include "core/jobs/selection.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Which guests and volumes a backup covers. Pure. */
+/* Selects the guests and volumes of a backup. Pure. */
 #ifndef BACKUP_CORE_JOBS_SELECTION_H
 #define BACKUP_CORE_JOBS_SELECTION_H
 

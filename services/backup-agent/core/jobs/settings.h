@@ -11,7 +11,7 @@
 void *backup_message_convert(const struct atl_message *from, const void *message,
                              const struct atl_message *to, struct atl_arena *arena);
 
-/* Returns a deep copy whose `options` is not NULL. settings may be NULL. */
+/* Returns a deep copy that always has `options`. settings may be NULL. */
 Atoll__Backup__V1__VzdumpSettings *backup_settings_copy(const Atoll__Backup__V1__VzdumpSettings *settings,
                                                         struct atl_arena *arena);
 

@@ -1,4 +1,4 @@
-/* What a user may do in the namespaces of a backup store. */
+/* The rights of a user in the namespaces of a backup store. */
 #ifndef BACKUP_CORE_STORE_RIGHTS_H
 #define BACKUP_CORE_STORE_RIGHTS_H
 
@@ -11,7 +11,7 @@ enum backup_right {
     BACKUP_RIGHT_ADMIN = 4, /* Datastore.Allocate: everything; it sets the other bits too */
 };
 
-/* Fills the grants of `admitted` from the rules at and below /datastore/STORE. False: there is no right. */
+/* Fills the grants of `admitted` from the rules at and below /datastore/STORE. False: no right at all. */
 bool backup_rights_collect(struct atl_subject *subject, Atoll__Datastore__V1__AdmittedStore *admitted,
                            struct atl_arena *arena);
 

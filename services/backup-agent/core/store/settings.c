@@ -94,7 +94,7 @@ enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCM
     struct atl_list names = atl_list_from_text(deleted, arena);
     for (size_t i = 0; i < names.count; i++) {
         if (!is_setting(table, names.items[i]))
-            return atl_fail(err, ATL_E_INVALID, "delete", "there is no setting '%s'", names.items[i]);
+            return atl_fail(err, ATL_E_INVALID, "delete", "unknown setting '%s'", names.items[i]);
         if (given != NULL && atl_message_given(table, given, names.items[i]))
             return atl_fail(err, ATL_E_INVALID, "delete", "cannot both set and delete '%s'", names.items[i]);
         (void)atl_message_clear(table, settings, names.items[i]);

@@ -49,7 +49,7 @@ ATL_MUST_CHECK enum atl_code backup_files_write_snapshot(const Atoll__Backup__V1
  * stream has the bytes that reading all files would give, and no remains of deleted files.
  */
 struct backup_files_reuse {
-    const struct atl_pbs_index *index; /* NULL: there is nothing to reuse */
+    const struct atl_pbs_index *index; /* NULL: nothing to reuse */
     struct atl_pbs_reader *reader;
     struct atl_pbs_view *payload;
     struct atl_pbs_view *stamps;

@@ -13,7 +13,7 @@ void backup_files_reuse_init(struct backup_files_reuse *reuse, const struct atl_
     char name[ATL_PBS_SNAPSHOT_TEXT_SIZE];
     *reuse = (struct backup_files_reuse){0};
     if (previous == NULL || atl_pbs_manifest_find(previous, BACKUP_FILES_STAMPS) == NULL) {
-        (void)printf("there is no previous backup to reuse files from\n");
+        (void)printf("found no previous backup to reuse files from\n");
         return;
     }
     atl_pbs_snapshot_to_text(&previous->snapshot, name);

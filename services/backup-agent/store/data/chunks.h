@@ -1,5 +1,5 @@
 /*
- * Where the chunks of a store lie: a table of functions, and its implementation for a folder.
+ * The chunk storage of a store: a table of functions, and its implementation for a folder.
  *
  * A new chunk is first staged under the name of a session, and becomes visible only when it is durable. All
  * functions block and are thread-safe. Errors: ABSENT no such chunk; IO.
@@ -43,7 +43,7 @@ struct backup_chunk_driver {
     enum atl_code (*flush)(void *self, const struct backup_digests *digests, struct atl_error *err);
     /* Removes the chunks that a session has staged and not published. */
     void (*discard)(void *self, const char *session);
-    /* Lists the chunks whose digests begin with these 16 bits. */
+    /* Lists the chunks with these 16 bits at the start of the digest. */
     enum atl_code (*list)(void *self, unsigned int prefix, backup_chunk_fn *fn, void *user,
                           struct atl_error *err);
     enum atl_code (*remove)(void *self, const struct atl_pbs_digest *digest, int bad_number,

@@ -30,7 +30,7 @@ ATL_MUST_CHECK enum atl_code backup_writer_read_base(struct backup_writer *write
                                                      struct atl_buf *bytes, struct atl_pbs_index *ret_index,
                                                      struct atl_error *err);
 
-/* What one thread needs to check chunks. All zero is valid. */
+/* The state of one thread that checks chunks. All zero is valid. */
 struct backup_checker {
     struct atl_pbs_codec *codec;
     struct atl_buf blob, data;

@@ -1,4 +1,4 @@
-/* Who calls, and what the caller may do. backup-agent checks the credentials and returns the rights. */
+/* The caller and its rights. backup-agent checks the credentials and returns the rights. */
 #include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>

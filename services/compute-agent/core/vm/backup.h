@@ -24,7 +24,7 @@ void compute_backup_write_map(const struct compute_disk *disk, const char *forma
 char *compute_bitmap_family(const char *storage, struct atl_arena *arena);
 char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPlace *place, const char *drive,
                           struct atl_arena *arena);
-/* Returns the time of a bitmap whose name begins with `prefix`, a family or a stem. Otherwise returns -1. */
+/* Returns the time of a bitmap if its name begins with `prefix`, a family or a stem. Otherwise returns -1. */
 int64_t compute_bitmap_time(const char *name, const char *prefix);
 
 /* --- restore --- */
