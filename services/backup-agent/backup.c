@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/task/v1/common.msg.h"
 #include "io/random.h"
 #include "jobs/jobs.h"
 #include "replication/replication.h"
 #include "store/module.h"
+#include "task/request.h"
 
 static const struct backup_module *const modules[] = {
     &backup_jobs_module,
@@ -121,33 +121,10 @@ void backup_stop(void *self)
     free(agent);
 }
 
-const char *backup_task_owner(struct atl_request *request)
-{
-    const struct atl_principal *principal = atl_request_principal(request);
-    if (principal->user == NULL)
-        return "root@pam";
-    if (principal->token == NULL || strchr(principal->token, '!') != NULL)
-        return principal->token != NULL ? principal->token : principal->user;
-    return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
-}
-
 void backup_task_reply(struct backup_agent *agent, struct atl_request *request, const char *type,
                        const char *id, const ProtobufCMessage *spec)
 {
-    char upid[ATL_UPID_MAX];
-    struct atl_error error = {0};
-    const struct atl_task_start start = {.type = type,
-                                         .id = id,
-                                         .user = backup_task_owner(request),
-                                         .spec = spec,
-                                         .request_id = atl_request_id(request)};
-    if (atl_task_start(agent->tasks, &start, upid, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    atl_task_reply(agent->tasks, request, (struct atl_task_start){.type = type, .id = id, .spec = spec});
 }
 
 enum atl_code backup_task_begin(struct backup_agent *agent, const char *type, const char *id,

@@ -54,9 +54,6 @@ void backup_stop(void *self);
 /* Returns the task types of all modules, in a static table. */
 const struct atl_task_type *backup_task_types(size_t *ret_count);
 
-/* Returns the user or token of a request as the owner of a task; root@pam for a service. */
-const char *backup_task_owner(struct atl_request *request);
-
 /* Starts a task for the user of a request, and answers with atoll.task.v1.TaskRef or the error. */
 void backup_task_reply(struct backup_agent *agent, struct atl_request *request, const char *type,
                        const char *id, const ProtobufCMessage *spec);

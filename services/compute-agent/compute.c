@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
@@ -19,6 +18,7 @@
 #include "pure/codec.h"
 #include "pure/replica_record.h"
 #include "replica/replica.h"
+#include "task/request.h"
 #include "tree/cache_text.h"
 
 static const struct compute_module *const all_modules[] = {
@@ -202,28 +202,14 @@ enum atl_code compute_task_begin(struct compute_agent *compute, struct atl_reque
                                  const char *id, const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
                                  struct atl_error *err)
 {
-    const struct atl_task_start start = {
-        .type = type,
-        .id = id,
-        .user = compute_task_owner(request),
-        .spec = spec,
-        .request_id = atl_request_id(request),
-    };
-    return atl_task_start(compute->tasks, &start, ret_upid, err);
+    return atl_task_start_for(compute->tasks, request,
+                              (struct atl_task_start){.type = type, .id = id, .spec = spec}, ret_upid, err);
 }
 
 void compute_task_reply(struct compute_agent *compute, struct atl_request *request, const char *type,
                         const char *id, const ProtobufCMessage *spec)
 {
-    char upid[ATL_UPID_MAX];
-    struct atl_error error = {0};
-    if (compute_task_begin(compute, request, type, id, spec, upid, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    atl_task_reply(compute->tasks, request, (struct atl_task_start){.type = type, .id = id, .spec = spec});
 }
 
 enum atl_code compute_task_begin_internal(struct compute_agent *compute, const char *type, const char *id,

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/task/v1/common.msg.h"
 #include "backup/server.h"
 #include "storage.h"
+#include "task/request.h"
 #include "tree/cache_text.h"
 
 enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_arena *arena,
@@ -248,31 +248,12 @@ enum atl_code storage_task_begin(struct storage_agent *agent, struct atl_request
                                  const char *id, const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
                                  struct atl_error *err)
 {
-    const struct atl_principal *principal = atl_request_principal(request);
-    const char *user = principal->user != NULL ? principal->user : "root@pam";
-    if (principal->token != NULL)
-        user = strchr(principal->token, '!') != NULL
-                   ? principal->token
-                   : atl_arena_format(atl_request_arena(request), "%s!%s", user, principal->token);
-    struct atl_task_start start = {
-        .type = type, .id = id, .user = user, .spec = spec, .request_id = atl_request_id(request)};
-    return atl_task_start(agent->tasks, &start, ret_upid, err);
-}
-
-void storage_task_answer(struct atl_request *request, char *upid)
-{
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    return atl_task_start_for(agent->tasks, request,
+                              (struct atl_task_start){.type = type, .id = id, .spec = spec}, ret_upid, err);
 }
 
 void storage_task_reply(struct storage_agent *agent, struct atl_request *request, const char *type,
                         const char *id, const ProtobufCMessage *spec)
 {
-    char upid[ATL_UPID_MAX];
-    struct atl_error err = {0};
-    if (storage_task_begin(agent, request, type, id, spec, upid, &err) == ATL_OK)
-        storage_task_answer(request, upid);
-    else
-        atl_request_fail(request, &err, NULL);
+    atl_task_reply(agent->tasks, request, (struct atl_task_start){.type = type, .id = id, .spec = spec});
 }

@@ -21,6 +21,7 @@
 #include "io/random.h"
 #include "storage.h"
 #include "stream/stream.h"
+#include "task/request.h"
 
 enum {
     STREAMS_MAX = 64,
@@ -574,7 +575,7 @@ void storage_rpc_upload(struct atl_request *request, const ProtobufCMessage *inp
     stream->deadline = 0;
     storage_close_fd(&stream->slot.fd);
     (void)atl_copy(stream->upid, sizeof stream->upid, upid);
-    storage_task_answer(request, upid);
+    atl_task_answer(request, upid);
     storage_job_free(job);
 }
 

@@ -188,7 +188,6 @@ ATL_MUST_CHECK enum atl_code storage_task_begin(struct storage_agent *agent, str
                                                 const char *type, const char *id,
                                                 const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
                                                 struct atl_error *err);
-void storage_task_answer(struct atl_request *request, char *upid);
 /* Starts a task and replies with its UPID or the error. */
 void storage_task_reply(struct storage_agent *agent, struct atl_request *request, const char *type,
                         const char *id, const ProtobufCMessage *spec);

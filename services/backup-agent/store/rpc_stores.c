@@ -5,6 +5,7 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "pure/retention.h"
 #include "store/stores.h"
+#include "task/request.h"
 
 /* The task creates the account and the storage with the rights of the user, not with those of the agent. */
 static void plan_storage(const struct backup_stores *stores, struct atl_request *request, char *storage,
@@ -113,7 +114,7 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
     if (error.code != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else
-        backup_job_reply(stores, request, backup_task_owner(request), job);
+        backup_job_reply(stores, request, atl_task_owner(request), job);
 }
 
 static void handle_collect(struct atl_request *request, const ProtobufCMessage *input, void *user)

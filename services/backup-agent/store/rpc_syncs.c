@@ -5,6 +5,7 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "pure/codec.h"
 #include "store/stores.h"
+#include "task/request.h"
 
 enum { SYNCS_MAX = 256 };
 
@@ -122,5 +123,5 @@ void backup_handle_run_sync(struct atl_request *request, const ProtobufCMessage 
     job.store = backup_find_store(stores->file, params->store);
     job.sync = need_sync(stores->file, request, params->store, params->id);
     if (job.sync != NULL)
-        backup_job_reply(stores, request, backup_task_owner(request), &job);
+        backup_job_reply(stores, request, atl_task_owner(request), &job);
 }

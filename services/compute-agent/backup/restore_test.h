@@ -1,7 +1,7 @@
 /*
  * Test restores. The worker uses the methods that users call. Before it creates the temporary guest, it
- * writes the record STATE/compute-agent/restore-tests/VMID. The agent removes the guest of a record whose
- * task has ended, but only if the guest's description names that task.
+ * writes the record STATE/compute-agent/restore-tests/VMID. After the task has ended, the agent
+ * removes the guest, but only if its description names that task.
  */
 #ifndef COMPUTE_BACKUP_RESTORE_TEST_H
 #define COMPUTE_BACKUP_RESTORE_TEST_H

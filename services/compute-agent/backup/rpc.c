@@ -5,26 +5,14 @@
 #include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
 #include "guest/guest.h"
+#include "task/request.h"
 
 void compute_backup_task_reply(struct compute_agent *compute, struct atl_request *request, const char *type,
                                uint32_t vmid, const char *user, const ProtobufCMessage *spec)
 {
-    char upid[ATL_UPID_MAX];
-    struct atl_error error = {0};
-    const struct atl_task_start start = {
-        .type = type,
-        .id = vmid != 0 ? atl_arena_format(atl_request_arena(request), "%" PRIu32, vmid) : "",
-        .user = user,
-        .spec = spec,
-        .request_id = atl_request_id(request),
-    };
-    if (atl_task_start(compute->tasks, &start, upid, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    const char *id = vmid != 0 ? atl_arena_format(atl_request_arena(request), "%" PRIu32, vmid) : "";
+    atl_task_reply(compute->tasks, request,
+                   (struct atl_task_start){.type = type, .id = id, .user = user, .spec = spec});
 }
 
 static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -8,9 +8,9 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "atoll/task/v1/common.msg.h"
 #include "console/console.h"
-#include "node/rpc_tasks.h"
 #include "pure/console_ticket.h"
 #include "stream/console.h"
+#include "task/request.h"
 
 enum { SPICE_CHANNELS_MAX = 64 };
 
@@ -38,7 +38,7 @@ static void check_websocket(struct compute_console_module *module, struct atl_re
                             uint32_t port, const char *text)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    const struct compute_console_ticket *ticket = find_own(module, text, compute_task_owner(request));
+    const struct compute_console_ticket *ticket = find_own(module, text, atl_task_owner(request));
     if (ticket == NULL || ticket->uses > 0 || compute_console_port(module, ticket) != port ||
         strcmp(ticket->path, compute_console_path(module, vmid, arena)) != 0) {
         refuse_ticket(request);
@@ -117,7 +117,7 @@ void compute_console_attach(struct atl_request *request, const ProtobufCMessage 
 {
     struct compute_console_module *module = user;
     const Atoll__Console__V1__AttachRequest *in = (const void *)input;
-    struct compute_console_ticket *ticket = find_own(module, in->vncticket, compute_task_owner(request));
+    struct compute_console_ticket *ticket = find_own(module, in->vncticket, atl_task_owner(request));
     struct atl_error error = {0};
     if (ticket == NULL || ticket->uses > 0) {
         refuse_ticket(request);

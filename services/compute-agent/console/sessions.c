@@ -11,9 +11,9 @@
 #include "console/console.h"
 #include "ct/ct.h"
 #include "io/random.h"
-#include "node/rpc_tasks.h"
 #include "pure/console_ticket.h"
 #include "stream/tls.h"
+#include "task/request.h"
 
 enum { SESSIONS_MAX = 256, USER_SESSIONS_MAX = 32, SPICE_TLS_PORT = 61000 };
 enum { SCREEN_WIDTH = 800, SCREEN_HEIGHT = 592 }; /* 100 columns and 37 rows */
@@ -100,7 +100,7 @@ static struct compute_console_ticket *choose_slot(struct compute_console_module 
 static enum atl_code check_limits(struct compute_console_module *module, struct atl_request *request,
                                   struct atl_error *err)
 {
-    const char *user = compute_task_owner(request);
+    const char *user = atl_task_owner(request);
     struct atl_task_info *tasks = NULL;
     size_t count = 0;
     size_t total = 0;
@@ -250,7 +250,7 @@ static void fill_ticket(struct compute_console_module *module, struct compute_co
     const struct compute_options *options = &module->compute->options;
     struct atl_arena *arena = &ticket->arena;
     Atoll__Console__V1__Work *work = &ticket->work;
-    ticket->user = atl_arena_strdup(arena, compute_task_owner(ticket->request));
+    ticket->user = atl_arena_strdup(arena, atl_task_owner(ticket->request));
     ticket->path = compute_console_path(module, order->vmid, arena);
     ticket->title = atl_arena_strdup(arena, order->title != NULL ? order->title : "");
     ticket->proxy = atl_arena_strdup(arena, order->proxy != NULL ? order->proxy : options->node);

@@ -8,7 +8,7 @@
 #include "ct/ct.h"
 #include "guest/index.h"
 #include "io/log.h"
-#include "node/rpc_tasks.h"
+#include "task/request.h"
 
 static const struct operation {
     const char *type;
@@ -68,7 +68,7 @@ void compute_ct_run_task(struct compute_ct_module *module, struct atl_request *r
     id[0] ^= 1; /* `then` may start another task under the request's own id */
     const struct atl_task_start start = {.type = type,
                                          .id = atl_arena_format(arena, "%" PRIu32, vmid),
-                                         .user = compute_task_owner(request),
+                                         .user = atl_task_owner(request),
                                          .spec = &compute_ct_task_spec_new(module, vmid, arena)->base,
                                          .request_id = id};
     if (atl_task_start(module->compute->tasks, &start, wait->upid, &error) == ATL_OK)

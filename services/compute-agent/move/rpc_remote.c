@@ -14,8 +14,8 @@
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "move/remote.h"
-#include "node/rpc_tasks.h"
 #include "pure/storage_map.h"
+#include "task/request.h"
 #include "vm/vm.h"
 
 enum { SHUTDOWN_S = 180 };
@@ -260,7 +260,7 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
     struct atl_task_info info;
     struct atl_error error = {0};
     enum atl_code code = atl_task_status(compute->reader, in->upid, &info, &error);
-    if (code == ATL_OK && strcmp(info.parts.user, compute_task_owner(request)) != 0)
+    if (code == ATL_OK && strcmp(info.parts.user, atl_task_owner(request)) != 0)
         code = atl_fail(&error, ATL_E_ABSENT, "upid", "no such task");
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);

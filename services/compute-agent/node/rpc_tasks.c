@@ -6,6 +6,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
+#include "task/request.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
 
@@ -22,16 +23,6 @@ static bool has_node_privilege(struct compute_agent *compute, struct atl_request
            ATL_OK;
 }
 
-const char *compute_task_owner(struct atl_request *request)
-{
-    const struct atl_principal *principal = atl_request_principal(request);
-    if (principal->user == NULL)
-        return "root@pam";
-    if (principal->token == NULL || strchr(principal->token, '!') != NULL)
-        return principal->token != NULL ? principal->token : principal->user;
-    return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
-}
-
 /* The UPID names the owner, so this check runs first and does not reveal whether the task exists. */
 static enum atl_code check_task_permission(struct compute_agent *compute, struct atl_request *request,
                                            const char *upid, const char *const *privs, struct atl_error *err)
@@ -40,8 +31,7 @@ static enum atl_code check_task_permission(struct compute_agent *compute, struct
     enum atl_code code = atl_upid_from_text(upid, &parts, err);
     if (code != ATL_OK)
         return code;
-    if (atl_upid_owned_by(parts.user, compute_task_owner(request)) ||
-        has_node_privilege(compute, request, privs))
+    if (atl_upid_owned_by(parts.user, atl_task_owner(request)) || has_node_privilege(compute, request, privs))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/nodes/%s, %s)", compute->options.node,
                     privs[0]);
@@ -101,7 +91,7 @@ static void handle_list(struct atl_request *request, const ProtobufCMessage *inp
     if (in->has_vmid)
         filter.id = atl_arena_format(arena, "%" PRIu32, in->vmid);
     if (!has_node_privilege(compute, request, audit))
-        filter.only_user = compute_task_owner(request);
+        filter.only_user = atl_task_owner(request);
     struct atl_task_info *infos = NULL;
     size_t count = 0;
     size_t total = 0;

@@ -6,7 +6,4 @@
 
 void compute_task_rpc_serve(struct compute_agent *compute);
 
-/* Returns the caller's name as a task owner: "ann@pve", or "ann@pve!ci" for a token. */
-const char *compute_task_owner(struct atl_request *request);
-
 #endif

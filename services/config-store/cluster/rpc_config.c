@@ -5,9 +5,9 @@
 
 #include "atoll/cluster/v1/config.msg.h"
 #include "atoll/cluster/v1/work.msg.h"
-#include "atoll/task/v1/common.msg.h"
 #include "cluster/internal.h"
 #include "core/cluster/backup.h"
+#include "task/request.h"
 #include "view/view.h"
 
 enum { API_VERSION = 1, HEX_DIGEST = 64 };
@@ -53,33 +53,12 @@ static Atoll__Cluster__V1__ClusterWork *new_spec(struct config_service *config,
     return spec;
 }
 
-static const char *principal_name(struct atl_request *request)
-{
-    const struct atl_principal *principal = atl_request_principal(request);
-    if (principal->user == NULL)
-        return "root@pam";
-    if (principal->token == NULL || strchr(principal->token, '!') != NULL)
-        return principal->token != NULL ? principal->token : principal->user;
-    return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
-}
-
 static void begin_task(struct config_service *config, struct atl_request *request, const char *type,
                        const Atoll__Cluster__V1__ClusterWork *spec)
 {
-    char upid[ATL_UPID_MAX];
-    struct atl_error error = {0};
-    const struct atl_task_start start = {.type = type,
-                                         .id = spec->cluster != NULL ? spec->cluster : "",
-                                         .user = principal_name(request),
-                                         .spec = &spec->base,
-                                         .request_id = atl_request_id(request)};
-    if (atl_task_start(config->cluster->tasks, &start, upid, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    const char *id = spec->cluster != NULL ? spec->cluster : "";
+    atl_task_reply(config->cluster->tasks, request,
+                   (struct atl_task_start){.type = type, .id = id, .spec = &spec->base});
 }
 
 /* Errors: ATL_E_STATE the node is already in a cluster. */

@@ -1,0 +1,43 @@
+/* Starts a task for a request on the bus; see request.h. */
+#include "task/request.h"
+
+#include <string.h>
+
+#include "atoll/task/v1/common.msg.h"
+
+const char *atl_task_owner(struct atl_request *request)
+{
+    const struct atl_principal *principal = atl_request_principal(request);
+    if (principal->user == NULL)
+        return "root@pam";
+    if (principal->token == NULL || strchr(principal->token, '!') != NULL)
+        return principal->token != NULL ? principal->token : principal->user;
+    return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
+}
+
+enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *request,
+                                 struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
+                                 struct atl_error *err)
+{
+    start.request_id = atl_request_id(request);
+    if (start.user == NULL)
+        start.user = atl_task_owner(request);
+    return atl_task_start(tasks, &start, ret_upid, err);
+}
+
+void atl_task_answer(struct atl_request *request, const char *upid)
+{
+    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    pb_task_task_ref_set_upid(&reply, upid);
+    atl_request_reply(request, &reply.base);
+}
+
+void atl_task_reply(struct atl_tasks *tasks, struct atl_request *request, struct atl_task_start start)
+{
+    char upid[ATL_UPID_MAX];
+    struct atl_error error = {0};
+    if (atl_task_start_for(tasks, request, start, upid, &error) == ATL_OK)
+        atl_task_answer(request, upid);
+    else
+        atl_request_fail(request, &error, NULL);
+}
