@@ -11,28 +11,24 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Any
 
 import support_path  # noqa: F401
+from support.cli import atoll_command
 from support.commands import sh
-from support.ct_node import NODE, CtNode
+from support.ct_node import CtNode
 from support.namespaces import isolate
 from support.paths import TOP
 from measure import block_sigterm, exit_on_sigterm, missed, report
 
-LXC = f"/nodes/{NODE}/lxc"
 UNCHANGED_BUDGET_S = 2
 
 
-def run_task(node: CtNode, verb: str, path: str, **params: Any) -> tuple[float, str]:
-    """Returns the seconds and the log of a task."""
+def run_command(node: CtNode, *words: str) -> tuple[float, str]:
+    """Returns the seconds and the output of an `atoll` command, which waits for its task."""
     began = time.monotonic()
-    upid = node.api(verb, path, **params)
-    status = node.task(upid, 3600)
-    seconds = time.monotonic() - began
-    if status != "OK" and not status.startswith("WARNINGS"):
-        raise AssertionError(node.task_log(upid))
-    return seconds, node.task_log(upid)
+    done = subprocess.run(atoll_command(node.run_dir, *words), check=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True)
+    return time.monotonic() - began, done.stdout
 
 
 def time_script(node: CtNode, script: str) -> float:
@@ -42,11 +38,11 @@ def time_script(node: CtNode, script: str) -> float:
 
 
 def measure_archives(node: CtNode, root: Path) -> None:
-    seconds, _ = run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="local", compress="zstd")
+    seconds, _ = run_command(node, "backup", "create", "101", "--storage", "local", "--compress", "zstd")
     report("backup of a running container to .tar.zst", seconds, "s")
     report("tar | zstd", time_script(node, f"tar -C {root} -c . | zstd -q > own.tar.zst; sync own.tar.zst"), "s")
     (archive,) = Path(node.top, "local/dump").glob("*.tar.zst")
-    seconds, _ = run_task(node, "create", LXC, vmid=102, restore=1, ostemplate="local:backup/" + archive.name)
+    seconds, _ = run_command(node, "ct", "create", "102", "--restore", "1", "--ostemplate", "local:backup/" + archive.name)
     report("restore", seconds, "s")
     report("zstd -d | tar -x", time_script(node, "mkdir own; zstd -dc own.tar.zst | tar -C own -x; sync -f own"), "s")
 
@@ -58,10 +54,10 @@ def measure_increments(node: CtNode) -> None:
             assert server.stdout is not None
             node.api("create", "/storage", storage="remote", type="pbs", server="127.0.0.1", port=18007, datastore="test",
                      username="test@pbs", password="secret", fingerprint=server.stdout.readline().split()[-1])
-            time.sleep(2)  # a backup does not rely on newer ctimes
-            run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="remote")
+            run_command(node, "backup", "create", "101", "--storage", "remote")
+            os.sync()  # the server shares the file system, which the next backup syncs
             time.sleep(1)  # the next backup needs another name
-            seconds, log = run_task(node, "create", f"/nodes/{NODE}/vzdump", vmid=101, storage="remote")
+            seconds, log = run_command(node, "backup", "create", "101", "--storage", "remote")
         finally:
             server.kill()
     report("incremental backup of the unchanged container", seconds, "s", UNCHANGED_BUDGET_S)
@@ -73,20 +69,21 @@ def measure(node: CtNode, files: int) -> None:
     node.spawn("backup-agent")
     sh("mkdir -p local/template/cache; cp busybox.tar.zst local/template/cache; chown -R atoll-storage: local", node.top)
     node.api("create", "/storage", storage="local", type="dir", path=f"{node.top}/local", content="rootdir,vztmpl,backup")
-    run_task(node, "create", LXC, vmid=101, ostemplate="local:vztmpl/busybox.tar.zst", rootfs="local:0")
+    run_command(node, "ct", "create", "101", "--ostemplate", "local:vztmpl/busybox.tar.zst", "--rootfs", "local:0")
     root = Path(node.top, "local/images/101/subvol-101-disk-0.subvol")
     for index in range(files):
         path = root / "var" / str(index // 100) / str(index)
         path.parent.mkdir(exist_ok=True)
         path.write_bytes(os.urandom(32 << 10))
     sh(f"chown -R 100000:100000 {root}/var; sync -f {root}")
-    run_task(node, "create", f"{LXC}/101/status/start")
+    run_command(node, "ct", "start", "101")
+    time.sleep(3)  # a backup does not rely on newer ctimes
     try:
         measure_archives(node, root)
         measure_increments(node)
     finally:
         block_sigterm()
-        run_task(node, "create", f"{LXC}/101/status/stop")
+        run_command(node, "ct", "stop", "101")
 
 
 def main() -> int:

@@ -3,20 +3,19 @@
 
 usage: bench_vm_backup.py BUILD-DIR [MIB [WRITES]]     needs root; uses private namespaces and folders
 
-The store is the stand-in of pbswire.py. A backup's time runs from the request to the end of the vzdump task.
+The store is on the node. A backup's time is that of one `atoll` command, and the median of five.
 Each write has 4 KiB and goes to its own 64 KiB that the backup has not read yet: the worst case."""
-import os
-import subprocess
 import sys
 import time
 import urllib.parse
+from statistics import median
 
 import support_path  # noqa: F401
 from support.commands import run
 from support.node import NodeEnv
-from support.paths import TOP
 from support.wait import wait_for
 from measure import missed, report
+from own_store import add_own_store
 
 VM = 100
 
@@ -24,8 +23,13 @@ VM = 100
 def back_up_ms(env: NodeEnv) -> float:
     time.sleep(1)  # a backup is named after its second
     begin = time.monotonic()
-    env.rest.wait(env.rest.post(env.path("vzdump"), vmid=VM, storage="store"), 3600)
+    env.atoll("backup", "create", str(VM), "--storage", "store", timeout=3600)
     return (time.monotonic() - begin) * 1000
+
+
+def unchanged_ms(env: NodeEnv) -> float:
+    back_up_ms(env)
+    return median(back_up_ms(env) for _ in range(5))
 
 
 def write_ms(env: NodeEnv, first: int, writes: int) -> float:
@@ -45,12 +49,10 @@ def measure(env: NodeEnv, mib: int, writes: int) -> None:
     volume = env.rest.get(env.path("qemu", VM, "config"))["virtio1"].split(",")[0].split(":")[1]
     run("qemu-img", "bench", "-w", "--pattern=7", "-s", "1M", "-c", str(mib), f"{env.node.state_dir}/local/images/{volume}")
     env.rest.wait(env.rest.post(env.path("qemu", VM, "move_disk"), disk="virtio0", storage="local", format="qcow2", delete=1))
-    back_up_ms(env)
-    report(f"backup of an unchanged stopped VM of {mib} MiB", back_up_ms(env), "ms", 2000)
+    report(f"backup of an unchanged stopped VM of {mib} MiB", unchanged_ms(env), "ms", 2000)
     env.rest.wait(env.rest.post(env.path("qemu", VM, "status", "start")))
     env.wait_for_agent(VM, 300)
-    back_up_ms(env)
-    report(f"backup of an unchanged running VM of {mib} MiB", back_up_ms(env), "ms", 2000)
+    report(f"backup of an unchanged running VM of {mib} MiB", unchanged_ms(env), "ms", 2000)
     alone = write_ms(env, mib * 16 - 2 * writes, writes)
     upid = env.rest.post(env.path("vzdump"), vmid=VM, storage="local", bwlimit=977)
     wait_for("the mover", 90, lambda: env.run("pgrep", "-u", "nobody", "-f", "atoll-backup-image", check=False).stdout, 0.2)
@@ -65,18 +67,12 @@ def measure(env: NodeEnv, mib: int, writes: int) -> None:
 
 def main() -> int:
     env = NodeEnv()
-    wire = os.path.join(TOP, "tests", "formats", "pbswire.py")
-    server = subprocess.Popen(env.node.enter(sys.executable, wire, "serve", f"{env.node.state_dir}/server", "18007"),
-                              stdout=subprocess.PIPE, text=True)
     try:
-        assert server.stdout is not None
         env.set_up_storage()
         env.rest.put("/storage/local", content="images,import,backup")
-        env.rest.post("/storage", storage="store", type="pbs", server="127.0.0.1", port=18007, datastore="test",
-                      username="test@pbs", password="secret", fingerprint=server.stdout.readline().split()[-1])
+        add_own_store(env, "store")
         measure(env, int(sys.argv[2]) if sys.argv[2:] else 4096, int(sys.argv[3]) if sys.argv[3:] else 1000)
     finally:
-        server.kill()
         env.stop()
     return 1 if missed else 0
 
