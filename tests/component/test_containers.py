@@ -77,9 +77,9 @@ class Containers(unittest.TestCase):
         self.assertFalse(os.path.isdir(folder) and os.listdir(folder), "volumes left")
         self.assertFalse(os.path.exists(os.path.join(self.node.run_dir, "lxc", str(vmid))))
         with open("/proc/self/mounts", encoding="utf-8") as mounts:
-            self.assertNotIn(f"vm-{vmid}", mounts.read())
+            self.assertNotIn(f"{folder}/", mounts.read())
         loops = subprocess.run(["losetup", "-l", "-O", "BACK-FILE"], capture_output=True, text=True, check=True).stdout
-        self.assertNotIn(f"vm-{vmid}-", loops)
+        self.assertNotIn(f"{folder}/", loops)  # the list has the devices of the whole machine
 
     def test_life(self):
         self.ok(self.create(101, password="secret-word", ssh_public_keys="ssh-ed25519 AAAA test"))
@@ -284,6 +284,14 @@ class Containers(unittest.TestCase):
         text = self.node.task(self.create(131, template="big", rootfs="local:0.01"))
         self.assertIn("No space left", text)
         self.nothing_left(131)
+
+    def test_a_stop_thaws_a_frozen_volume(self) -> None:
+        """A killed snapshot can leave this state. The kernel never releases a frozen file system."""
+        self.ok(self.create(135, start=1))
+        sh(f"fsfreeze --freeze /proc/{self.status(135)['pid']}/root/")
+        self.ok(self.act(135, "stop"))
+        self.ok(self.node.api("delete", self.path(135)))
+        self.nothing_left(135)
 
     def test_hostile_templates_stay_inside(self):
         upid = self.create(140, template="evil")

@@ -16,7 +16,8 @@ foreach(helper lxc-start lxc-unpack lxc-files)
   atl_program(atoll-${helper})
   install(TARGETS atoll-${helper} RUNTIME DESTINATION libexec/atoll)
 endforeach()
-target_sources(atoll-lxc-start PRIVATE ../drivers/lxc.c ../drivers/lxc_cgroup.c ../drivers/lxc_lock.c)
+target_sources(atoll-lxc-start PRIVATE ../drivers/lxc.c ../drivers/lxc_cgroup.c ../drivers/lxc_lock.c
+               ../drivers/lxc_quiesce.c)
 target_link_libraries(atoll-lxc-start PRIVATE PkgConfig::LXC)
 # The start worker uses neither the loop nor the bus. The linker drops that code but would still require ZeroMQ,
 # which dominates the load time. Release builds therefore link the archives without their dependencies.

@@ -270,6 +270,7 @@ enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t 
         return ATL_OK;
     ATL_CLOSE_AT_EXIT int monitor = process_fd(run.monitor, run.monitor_start);
     ATL_CLOSE_AT_EXIT int init = process_fd(run.init, run.init_start);
+    compute_ct_thaw_images(host, vmid, &run);
     if (init >= 0)
         (void)syscall(SYS_pidfd_send_signal, init, SIGKILL, NULL, 0); /* may have exited already */
     if (compute_ct_is_frozen(host, vmid)) {
@@ -304,6 +305,7 @@ enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint3
     ATL_CLOSE_AT_EXIT int init = process_fd(run.init, run.init_start);
     if (halt_signal == 0)
         halt_signal = detect_halt_signal(run.init);
+    compute_ct_thaw_images(host, vmid, &run);
     if (init >= 0)
         (void)syscall(SYS_pidfd_send_signal, init, halt_signal, NULL, 0); /* may have exited already */
     if (compute_ct_is_frozen(host, vmid)) {

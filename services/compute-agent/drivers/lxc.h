@@ -127,6 +127,13 @@ ATL_MUST_CHECK enum atl_code compute_ct_quiesce_wait(const struct compute_ct_hos
                                                      const char *slot, enum compute_ct_quiesce step,
                                                      struct atl_error *err);
 
+/*
+ * Thaws all images before a stop. A killed snapshot can leave one frozen, and the kernel keeps a frozen file
+ * system and its loop device even after the last unmount.
+ */
+void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
+                            const struct compute_ct_run *run);
+
 /* After compute_ct_freeze(): waits until all processes stand still. Errors: ATL_E_DEADLINE. */
 ATL_MUST_CHECK enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid,
                                                     struct atl_error *err);

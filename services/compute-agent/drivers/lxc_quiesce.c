@@ -1,4 +1,5 @@
 /* Makes the volumes of a running container consistent for a snapshot. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -38,6 +39,24 @@ enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32
         return atl_fail(err, ATL_E_IO, NULL, "cannot %s the file system of %s: %s",
                         step == COMPUTE_CT_RELEASE ? "thaw" : "freeze", slot, strerror(errno));
     return ATL_OK;
+}
+
+void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
+                            const struct compute_ct_run *run)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/%d/root%s/%" PRIu32, run->monitor, host->run_dir, vmid);
+    DIR *folder = opendir(path);
+    if (folder == NULL)
+        return;
+    for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
+        struct stat info;
+        if (strcmp(entry->d_name, "rootfs") != 0 && strncmp(entry->d_name, "mp", 2) != 0)
+            continue;
+        ATL_CLOSE_AT_EXIT int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd >= 0 && fstat(fd, &info) == 0 && major(info.st_dev) == LOOP_MAJOR)
+            (void)ioctl(fd, FITHAW, 0); /* fails if it is not frozen */
+    }
+    (void)closedir(folder);
 }
 
 static bool stands_still(const struct compute_ct_host *host, uint32_t vmid)
