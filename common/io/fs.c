@@ -227,3 +227,14 @@ enum atl_code atl_fs_replace(const char *path, const void *bytes, size_t size,
     errno = cause;
     return fail_with_errno(err, ATL_E_IO, "write", path);
 }
+
+bool atl_fs_write_out(int fd, uint64_t offset, uint64_t size)
+{
+    const unsigned int flags =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    /* The wait consumes a write error, which a later fsync() would not report again. */
+    if (sync_file_range(fd, (off_t)offset, (off_t)size, flags) != 0)
+        return errno == ESPIPE || errno == ENOSYS;
+    (void)posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_DONTNEED); /* only advice */
+    return true;
+}

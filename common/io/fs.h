@@ -41,6 +41,12 @@ enum atl_code atl_fs_read_text(const char *path, char *text, size_t size,
 /* Like atl_fs_read(), for the rest of an open file. */
 ATL_MUST_CHECK bool atl_fs_read_fd(int fd, size_t max_bytes, struct atl_buf *content);
 
+/*
+ * Writes a range to the disk, waits, and drops it from the page cache. Bulk copies use it so that they do not
+ * displace the guests' data. It does not replace fsync(). size 0: to the end. Sets errno on failure.
+ */
+ATL_MUST_CHECK bool atl_fs_write_out(int fd, uint64_t offset, uint64_t size);
+
 struct atl_fs_write_options {
     const int *folder_fd; /* base of a relative path; NULL: the working folder */
     int open_flags;       /* added to O_WRONLY, such as O_CREAT | O_TRUNC; 0 for files in /proc and /sys */

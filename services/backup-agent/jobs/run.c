@@ -177,7 +177,7 @@ enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
     request.upid = task->upid;
     for (atl_ns pause = 5 * ATL_MS; !ended && atl_clock_monotonic() - answered < SILENCE_MAX;) {
         (void)atl_loop_wait(atl_task_loop(run->task), NULL, pause);
-        pause = pause < POLL_PERIOD ? pause + pause / 4 : pause;
+        pause = pause < POLL_PERIOD ? pause + pause / 16 : pause;
         if (!is_stopping && atl_task_stopped(run->task))
             is_stopping =
                 backup_run_call(run, &atl_rpc_backup_v1_GuestBackups_Stop, &task->base, NULL, NULL) == ATL_OK;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "image.h"
+#include "io/fs.h"
 
 enum { RANGE_MAX = 1 << 30, SPARSE_BLOCK = 65536 };
 
@@ -252,6 +253,13 @@ enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint
     }
     return write_range(disk, offset + start, data + start, size - start) ? ATL_OK
                                                                          : fail_disk(disk, "write", err);
+}
+
+enum atl_code backup_image_disk_write_out(const struct backup_image_disk *disk, uint64_t offset, size_t size,
+                                          struct atl_error *err)
+{
+    return disk->nbd != NULL || atl_fs_write_out(disk->spec->fd, offset, size) ? ATL_OK
+                                                                               : fail_disk(disk, "write", err);
 }
 
 enum atl_code backup_image_disk_flush(const struct backup_image_disk *disk, struct atl_error *err)

@@ -173,7 +173,10 @@ static enum atl_code write_chunk(void *context, uint64_t offset, const void *dat
     const struct backup_image_disk *disk = ((const struct transfer *)context)->disk;
     if (offset + size > disk->spec->size_bytes)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than the manifest says", disk->spec->device);
-    return data != NULL ? backup_image_disk_write(disk, offset, data, size, err) : ATL_OK;
+    if (data == NULL)
+        return ATL_OK;
+    enum atl_code code = backup_image_disk_write(disk, offset, data, size, err);
+    return code == ATL_OK ? backup_image_disk_write_out(disk, offset, size, err) : code;
 }
 
 enum atl_code backup_image_store_restore(struct backup_image_job *job, struct atl_error *err)

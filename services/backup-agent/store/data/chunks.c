@@ -10,10 +10,11 @@
 #include <unistd.h>
 
 #include "backup/format/blob.h"
+#include "io/fs.h"
 #include "store/data/files.h"
 
 /* Beyond SINGLE_SYNCS_MAX files, one flush of the whole file system is faster than one for each file. */
-enum { SINGLE_SYNCS_MAX = 128, BAD_COPIES = 10, PATH_SIZE = 192 };
+enum { SINGLE_SYNCS_MAX = 128, BAD_COPIES = 10, PATH_SIZE = 192, LARGE_CHUNK_BYTES = 512 << 10 };
 
 struct folder {
     int fd; /* .chunks */
@@ -137,9 +138,12 @@ static enum atl_code folder_stage(void *self, const char *session, const struct 
         fd = openat(folder->fd, path.text, flags, BACKUP_FILE_MODE);
     }
     bool written = fd >= 0 && atl_write_all(fd, blob->data, blob->length);
-    int cause = errno;
-    if (written) /* the disk then works while the backup runs, and settle() has little to wait for */
+    /* The disk works while the backup runs, and settle() has little to wait for. */
+    if (written && blob->length >= LARGE_CHUNK_BYTES)
+        written = atl_fs_write_out(fd, 0, 0);
+    else if (written)
         (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    int cause = errno;
     if (fd >= 0 && close(fd) != 0 && written) {
         cause = errno;
         written = false;
