@@ -5,4 +5,4 @@ set_target_properties(PkgConfig::ZMQ PROPERTIES INTERFACE_INCLUDE_DIRECTORIES ""
 # The folders bus, task and service add their files to this library.
 atl_library(atl_io log.c loop.c process.c LIBS atl_os atl_upid atl_pure atl_proto PkgConfig::ZMQ)
 # Files and random bytes. A separate library, for programs that do not link ZeroMQ.
-atl_library(atl_os fs.c random.c zone.c LIBS atl_pure)
+atl_library(atl_os fs.c lazy.c random.c zone.c LIBS atl_pure)

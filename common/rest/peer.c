@@ -1,7 +1,7 @@
 /* REST client for the gateway of a cluster node. */
 #include "rest/peer.h"
+#include "rest/curl.h"
 
-#include <curl/curl.h>
 #include <json-c/json.h>
 #include <openssl/ssl.h>
 #include <stdio.h>

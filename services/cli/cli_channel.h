@@ -2,10 +2,9 @@
 #ifndef CLI_CHANNEL_H
 #define CLI_CHANNEL_H
 
-#include <curl/curl.h>
-
 #include "atoll/console/v1/console.pb-c.h"
 #include "cli.h"
+#include "rest/curl.h"
 
 /* Errors: those of atl_console_connect(). */
 ATL_MUST_CHECK enum atl_code cli_channel_connect(const Atoll__Console__V1__Offer *offer,

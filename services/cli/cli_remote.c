@@ -1,7 +1,7 @@
 /* The REST transport. It uses libcurl and an API token. */
 #include "cli.h"
+#include "rest/curl.h"
 
-#include <curl/curl.h>
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,13 +1,17 @@
 pkg_check_modules(VM_JSON REQUIRED IMPORTED_TARGET json-c)
 pkg_check_modules(VM_CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(LIBVIRT REQUIRED IMPORTED_TARGET libvirt libvirt-qemu)
+pkg_check_modules(LIBVIRT REQUIRED libvirt libvirt-qemu) # only the headers; see drivers/libvirt_api.h
 
 # Each folder adds its own files to these targets.
 atl_core(compute_core LIBS atl_identity atl_proto PkgConfig::VM_CRYPTO PkgConfig::VM_JSON)
 target_include_directories(compute_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_service(compute-agent main.c compute.c
-  LIBS compute_drivers compute_core atl_store_client atl_stream atl_rest atl_proto PkgConfig::LIBVIRT PkgConfig::VM_JSON
+  LIBS compute_drivers compute_core atl_store_client atl_stream atl_rest atl_proto PkgConfig::VM_JSON
   PkgConfig::VM_CRYPTO crypt)
+# ASan wraps the XDR functions that libvirt calls, and looks for them only at the start of the program.
+if(ATL_SANITIZE OR ATL_FUZZ)
+  target_link_libraries(atoll-compute-agent PRIVATE -Wl,--push-state,--no-as-needed,-l:libtirpc.so.3,--pop-state)
+endif()
 
 foreach(subject guest vm ct move node console)
   add_subdirectory(core/${subject})

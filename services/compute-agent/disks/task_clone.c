@@ -66,6 +66,23 @@ static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_erro
     }
 }
 
+/* Nothing writes to a snapshot or a base volume, so their clones need no hypervisor. */
+static enum atl_code find_live(struct clone_op *op, struct atl_error *err)
+{
+    struct compute_vm_task *worker = op->worker;
+    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    bool is_fixed = config->has_template_ && config->template_;
+    for (const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
+         disk->name != NULL; disk++)
+        if (disk->role == COMPUTE_DISK_DATA && !compute_volume_is_base(disk->volid))
+            is_fixed = false;
+    if (is_fixed || op->request->snapname != NULL)
+        return ATL_OK;
+    enum atl_code code = compute_vm_task_connect(worker, err);
+    op->live = code == ATL_OK && compute_vm_is_active(worker);
+    return op->live ? compute_vm_check_live_support(worker, err) : code;
+}
+
 static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -89,8 +106,7 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     config->name = op->request->name;
     if (op->request->description != NULL)
         config->description = op->request->description;
-    op->live = op->request->snapname == NULL && compute_vm_is_active(worker);
-    return op->live ? compute_vm_check_live_support(worker, err) : ATL_OK;
+    return find_live(op, err);
 }
 
 static enum atl_code hold_source(struct clone_op *op, struct atl_error *err)
@@ -291,7 +307,10 @@ static enum atl_code undo_clone(struct compute_vm_task *worker, struct compute_v
         bool reserved = false;
         if (i > 0)
             (void)usleep(PAUSE_US);
-        code = release_source(worker, err);
+        code = compute_vm_task_connect(worker, err);
+        clone->hypervisor = worker->hypervisor;
+        if (code == ATL_OK)
+            code = release_source(worker, err);
         if (code == ATL_OK)
             code = read_reservation(clone, &reserved, err);
         if (code == ATL_OK && reserved)
@@ -332,7 +351,7 @@ enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, 
                                     struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init_offline(&worker, task, spec, size, err);
     if (code != ATL_OK)
         return code;
     struct clone_op op = {.worker = &worker, .request = worker.spec->operation, .readers = -1};

@@ -1,9 +1,6 @@
 /* Virtual machines as transient libvirt domains. */
 #include <dirent.h>
 #include <json-c/json.h>
-#include <libvirt/libvirt-qemu.h>
-#include <libvirt/libvirt.h>
-#include <libvirt/virterror.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -12,6 +9,7 @@
 
 #include "core/vm/domxml.h"
 #include "drivers/driver.h"
+#include "drivers/libvirt_api.h"
 #include "drivers/libvirt_survey.h"
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"

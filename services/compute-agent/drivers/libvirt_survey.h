@@ -5,7 +5,7 @@
 #ifndef COMPUTE_DRIVERS_LIBVIRT_SURVEY_H
 #define COMPUTE_DRIVERS_LIBVIRT_SURVEY_H
 
-#include <libvirt/libvirt.h>
+#include "drivers/libvirt_api.h"
 
 struct compute_survey;
 

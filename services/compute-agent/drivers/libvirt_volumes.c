@@ -1,7 +1,7 @@
 /* Saved memory and disk mirrors, through libvirt. */
 #include "drivers/libvirt_volumes.h"
+#include "drivers/libvirt_api.h"
 
-#include <libvirt/libvirt-qemu.h>
 #include <stdlib.h>
 #include <string.h>
 

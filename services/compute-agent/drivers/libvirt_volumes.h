@@ -2,9 +2,8 @@
 #ifndef COMPUTE_DRIVERS_LIBVIRT_VOLUMES_H
 #define COMPUTE_DRIVERS_LIBVIRT_VOLUMES_H
 
-#include <libvirt/libvirt.h>
-
 #include "drivers/driver.h"
+#include "drivers/libvirt_api.h"
 
 /* From libvirt.c. The caller frees the domain. */
 ATL_MUST_CHECK enum atl_code compute_libvirt_find(void *self, uint32_t vmid, virDomainPtr *ret_domain,

@@ -6,8 +6,8 @@
 #include "atoll/qemu/v1/work.atl.h"
 #include "vm/replica_hooks.h"
 
-enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struct atl_task *task,
+                                           const uint8_t *spec, size_t size, struct atl_error *err)
 {
     *worker = (struct compute_vm_task){.task = task};
     worker->spec =
@@ -28,9 +28,21 @@ enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_ta
     worker->driver = compute_driver_find(worker->spec->driver);
     if (worker->driver == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "unknown driver '%s'", worker->spec->driver);
+    return ATL_OK;
+}
+
+enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl_error *err)
+{
     const struct compute_driver_options options = {.uri = worker->spec->libvirt_uri,
-                                                   .state_dir = atl_task_state_dir(task)};
-    return worker->driver->open(&options, &worker->hypervisor, err);
+                                                   .state_dir = atl_task_state_dir(worker->task)};
+    return worker->hypervisor == NULL ? worker->driver->open(&options, &worker->hypervisor, err) : ATL_OK;
+}
+
+enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
+                                   size_t size, struct atl_error *err)
+{
+    enum atl_code code = compute_vm_task_init_offline(worker, task, spec, size, err);
+    return code == ATL_OK ? compute_vm_task_connect(worker, err) : code;
 }
 
 void compute_vm_task_done(struct compute_vm_task *worker)

@@ -258,8 +258,9 @@ enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint
 enum atl_code backup_image_disk_write_out(const struct backup_image_disk *disk, uint64_t offset, size_t size,
                                           struct atl_error *err)
 {
-    return disk->nbd != NULL || atl_fs_write_out(disk->spec->fd, offset, size) ? ATL_OK
-                                                                               : fail_disk(disk, "write", err);
+    return disk->nbd != NULL || atl_fs_write_out(disk->spec->fd, offset, size)
+               ? ATL_OK
+               : fail_disk(disk, "write", err);
 }
 
 enum atl_code backup_image_disk_flush(const struct backup_image_disk *disk, struct atl_error *err)
