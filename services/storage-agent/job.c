@@ -18,10 +18,7 @@ enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_
     size_t size = file != NULL ? file->size : 0;
     /* Copy the text, because the tree cache may change while a thread reads it. */
     const char *text = size > 0 ? atl_arena_copy(arena, file->bytes, size) : NULL;
-    enum atl_code code = storage_config_read(text, size, arena, ret_config, err);
-    if (code == ATL_OK)
-        storage_read_secrets(agent, ret_config, arena);
-    return code;
+    return storage_config_read(text, size, arena, ret_config, err);
 }
 
 struct storage_job *storage_job_new(struct storage_agent *agent, struct atl_request *request,
@@ -107,6 +104,8 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
     job->pool_job.done = on_job_done;
     struct atl_error err = {0};
     bool is_slow = job->is_slow || (job->driver != NULL && job->driver->is_backup_server);
+    if (is_slow || job->driver == NULL) /* a job without a driver may visit all storages */
+        storage_read_secrets(job->agent, &job->config, &job->arena);
     if (storage_pool_add(is_slow ? job->agent->backup_pool : job->agent->pool, &job->pool_job, &err) ==
         ATL_OK)
         return; /* the pool now owns the job */

@@ -22,6 +22,9 @@ void storage_read_secrets(const struct storage_agent *agent, struct storage_conf
                           struct atl_arena *arena)
 {
     struct reading reading = {.config = config, .arena = arena};
+    if (config->keyring->is_read)
+        return;
+    config->keyring->is_read = true;
     atl_tree_cache_each(agent->tree_cache, STORAGE_SECRETS, add_file, &reading);
 }
 
@@ -62,6 +65,7 @@ static void handle_list_keys(struct atl_request *request, const ProtobufCMessage
     struct storage_job *job = storage_job_new(user, request, input, NULL);
     if (job == NULL)
         return;
+    storage_read_secrets(job->agent, &job->config, &job->arena);
     const struct storage_keyring *keyring = job->config.keyring;
     Atoll__Storage__V1__ListKeysReply *reply = pb_storage_list_keys_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__KeyRow *, keyring->count + 1);

@@ -86,6 +86,7 @@ static enum atl_code take_master_key(struct storage_job *job, struct storage_ser
 struct storage_server_change *storage_server_prepare(struct storage_job *job, const char *id,
                                                      const Atoll__Storage__V1__Config *settings)
 {
+    storage_read_secrets(job->agent, &job->config, &job->arena);
     struct storage_server_change *change = atl_arena_new(&job->arena, struct storage_server_change);
     const char *corosync = atl_tree_cache_plain(atl_tree_cache_get(job->agent->tree_cache, "corosync.conf"));
     change->id = id;

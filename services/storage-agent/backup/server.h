@@ -34,7 +34,10 @@ void storage_server_write(struct storage_job *job, const struct storage_server_c
 /* Adds the warnings to the request. Returns the JSON for `config` in the answer, or NULL. */
 char *storage_server_report(struct storage_job *job, const struct storage_server_change *change);
 
-/* Give the secrets to the storages of a configuration, from the cache or from config-store. */
+/*
+ * Give the secrets to the storages of a configuration: once from the cache, or from config-store.
+ * storage_job_submit() does the first for a job that may contact a backup server.
+ */
 void storage_read_secrets(const struct storage_agent *agent, struct storage_config *config,
                           struct atl_arena *arena);
 ATL_MUST_CHECK enum atl_code storage_fetch_password(struct atl_task *task, struct storage_config *config,

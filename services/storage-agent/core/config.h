@@ -50,6 +50,7 @@ struct storage_keyring {
     struct storage_key *keys;
     size_t count;
     size_t capacity;
+    bool is_read; /* the storages have their secrets */
 };
 
 /* Each text may be NULL. */
