@@ -227,6 +227,42 @@ class BackupJobs(unittest.TestCase):
         self.assertEqual([phase[0] for phase in self.phases()], ["job-init", "job-abort"])
         self.assertIn("-i -- ops@example.org root\n", self.mails()[0])
 
+    def test_a_purge_removes_the_guest_from_the_jobs(self) -> None:
+        for vmid in (120, 121):
+            self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=vmid))
+        self.env.make_ct(122, start=False)
+        self.add_job("some", vmid="100,120,121,122,1200")
+        self.add_job("others", exclude="120")
+        self.add_job("tried", RESTORE_TESTS, vmid="120,121")
+        self.rest.post("/cluster/backup", id="only", schedule=NEVER, storage="backups", vmid="122")
+        for kind, vmid, purge in (("qemu", 120, 1), ("qemu", 121, 0), ("lxc", 122, 1)):
+            self.assertEqual(self.rest.wait(self.rest.delete(self.env.path(kind, vmid), purge=purge)), "OK")
+        jobs = self.rest.get("/cluster/backup") + self.rest.get(RESTORE_TESTS)
+        self.assertEqual({job["id"]: (job.get("vmid"), job.get("exclude"), job.get("all", 0)) for job in jobs},
+                         {"some": ("100,1200,121", None, 0), "others": (None, None, 1), "tried": ("121", None, 0)})
+
+    def test_vm_backup_allows_a_restore_only_over_an_existing_vm(self) -> None:
+        self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=130, name="old", scsi0="local:0.004"))
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("qemu", 130))))
+        self.env.atoll("store", "put", "firewall/130.fw", "-", text_in="[RULES]\nOUT ACCEPT\n")
+        self.rest.wait(self.start(vmid=130, storage="backups"))
+        self.env.atoll("store", "put", "firewall/130.fw", "-", text_in="[RULES]\nOUT DROP\n")
+        self.rest.put(self.env.path("qemu", 130, "config"), name="new")
+        self.rest.post("/access/roles", roleid="Restorer", privs="VM.Backup,Datastore.AllocateSpace")
+        self.rest.post("/access/users", userid="eve@pve", password="a good one")
+        for path in ("/vms/130", "/vms/131", "/storage"):
+            self.rest.put("/access/acl", path=path, users="eve@pve", roles="Restorer")
+        eve = Rest(self.env.node.url, self.env.ca)
+        eve.login("eve@pve", "a good one")
+        restore = {"vmid": 130, "force": 1, "archive": "backups:backup/" + next(self.dump.glob("*.vma")).name}
+        for text, change in (("VM.Allocate", {"vmid": 131}), ("/vms/100", {"vmid": 100}), ("VM.Allocate", {"cores": 2}),
+                             ("VM.PowerMgmt", {"start": 1})):
+            self.refused(403, text, eve.post, self.env.path("qemu"), **{**restore, **change})
+        self.refused(403, "VM.Allocate", eve.post, self.env.path("qemu"), vmid=131)
+        eve.wait(eve.post(self.env.path("qemu"), **restore))
+        self.assertEqual(self.rest.get(self.env.path("qemu", 130, "config"))["name"], "old")
+        self.assertIn("OUT DROP", self.env.atoll("store", "show", "firewall/130.fw").stdout)
+
     def test_a_backup_gets_its_hooks_notes_log_and_pruning(self) -> None:
         (self.folder / "fail-backup-start-100").touch()
         old = self.dump / "vzdump-qemu-101-2020_01_01-00_00_00.vma"
@@ -297,7 +333,7 @@ class BackupJobs(unittest.TestCase):
         self.assertIn("interrupted", self.result_of("killed")["message"])
         wait_for_api("the copy to go", 120, lambda: not self.temporary_guests() and self.volumes() == volumes)
 
-    @slow
+    @slow("boots a VM")
     def test_a_restored_vm_comes_up_when_its_agent_answers(self) -> None:
         guests.upload_disk(self.rest, self.env.node, self.env.quiet)
         self.env.make_vm(110, start=False)

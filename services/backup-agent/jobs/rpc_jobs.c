@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/jobs.msg.h"
+#include "atoll/backup/v1/purge.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
@@ -107,6 +108,16 @@ static enum atl_code update_job(struct atl_request *request, const ProtobufCMess
     return code == ATL_OK ? change(&edit, section, input, txn, err) : code;
 }
 
+static void remove_job(struct job_edit *edit, struct atl_section *section, struct atl_txn *txn)
+{
+    const char *state = atl_arena_format(edit->arena, ATL_JOB_STATE_FOLDER "%s", edit->id);
+    if (atl_tree_cache_get(edit->agent->tree_cache, state) != NULL) {
+        atl_txn_exists(txn, state);
+        atl_txn_delete(txn, state);
+    }
+    backup_jobs_remove(&edit->file, section);
+}
+
 static enum atl_code delete_job(struct atl_request *request, const ProtobufCMessage *input,
                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
                                 struct atl_error *err)
@@ -119,14 +130,45 @@ static enum atl_code delete_job(struct atl_request *request, const ProtobufCMess
         code = backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err);
     if (code != ATL_OK)
         return code;
-    const char *state = atl_arena_format(edit.arena, ATL_JOB_STATE_FOLDER "%s", edit.id);
-    if (atl_tree_cache_get(edit.agent->tree_cache, state) != NULL) {
-        atl_txn_exists(txn, state);
-        atl_txn_delete(txn, state);
-    }
-    backup_jobs_remove(&edit.file, section);
+    remove_job(&edit, section, txn);
     store(&edit, txn);
     return ATL_OK;
+}
+
+static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMessage *input,
+                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                  struct atl_error *err)
+{
+    (void)errors;
+    const struct backup_jobs *jobs = user;
+    const uint32_t vmid = ((const Atoll__Backup__V1__ForgetGuestRequest *)input)->vmid;
+    struct job_edit edit = {.agent = jobs->agent, .request = request, .arena = atl_request_arena(request)};
+    bool has_changed = false;
+    enum atl_code code = backup_jobs_read(edit.agent, edit.arena, &edit.file, err);
+    for (size_t i = code == ATL_OK ? edit.file.count : 0; i > 0; i--) {
+        struct atl_section *section = &edit.file.sections[i - 1];
+        Atoll__Backup__V1__JobEntry *job = (void *)section->message;
+        if (!backup_job_forget_guest(job, vmid, edit.arena))
+            continue;
+        has_changed = true;
+        edit.id = job->id;
+        if (!backup_selection_given(job->settings->options))
+            remove_job(&edit, section, txn);
+    }
+    if (has_changed)
+        store(&edit, txn);
+    return code;
+}
+
+static void handle_forget_guest(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct backup_jobs *jobs = user;
+    const struct atl_edit edit = {.request = request,
+                                  .input = input,
+                                  .output = &pb_task_nothing_new(atl_request_arena(request))->base,
+                                  .make = forget_guest,
+                                  .user = user};
+    atl_edit_begin(jobs->agent->edits, &edit);
 }
 
 static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage *input, struct atl_txn *txn,
@@ -177,6 +219,7 @@ static void handle_change(struct atl_request *request, const ProtobufCMessage *i
 
 void backup_jobs_serve(struct backup_jobs *jobs)
 {
+    static const struct atl_handler purge[] = {{"ForgetGuest", handle_forget_guest}};
     static const struct atl_handler handlers[] = {
         {"ListBackupJobs", backup_rpc_list_jobs},
         {"GetBackupJob", backup_rpc_get_job},
@@ -198,4 +241,5 @@ void backup_jobs_serve(struct backup_jobs *jobs)
         {"AnalyzeSchedule", backup_rpc_analyze_schedule},
     };
     atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_BackupJobs, handlers, ATL_COUNT(handlers), jobs);
+    atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_JobPurge, purge, ATL_COUNT(purge), jobs);
 }

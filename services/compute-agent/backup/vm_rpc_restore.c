@@ -22,6 +22,51 @@ struct restore_op { /* in the request's arena */
     struct atl_error error;
 };
 
+static enum atl_code require_privilege(const struct restore_op *op, const char *privilege,
+                                       struct atl_error *err)
+{
+    const char *path = atl_arena_format(atl_request_arena(op->request), "/vms/%" PRIu32, op->in->vmid);
+    return atl_authorizer_require(op->qemu->compute->authorizer, atl_request_principal(op->request), path,
+                                  (const char *const[]){privilege, NULL}, err);
+}
+
+/* VM.Backup passes the rule in the proto, but does not allow a new guest. */
+static enum atl_code check_allocate(const struct restore_op *op, struct atl_error *err)
+{
+    const char *pool = op->in->pool;
+    if (pool != NULL &&
+        atl_authorizer_require(op->qemu->compute->authorizer, atl_request_principal(op->request),
+                               atl_arena_format(atl_request_arena(op->request), "/pool/%s", pool),
+                               (const char *const[]){"VM.Allocate", NULL}, NULL) == ATL_OK)
+        return ATL_OK;
+    return require_privilege(op, "VM.Allocate", err);
+}
+
+/* The privilege on a pool lets a user create guests, but not overwrite those of others. */
+static enum atl_code check_overwrite(const struct restore_op *op, struct atl_error *err)
+{
+    const Atoll__Qemu__V1__CreateRequest *in = op->in;
+    if (require_privilege(op, "VM.Allocate", NULL) == ATL_OK)
+        return ATL_OK;
+    enum atl_code code = require_privilege(op, "VM.Backup", err);
+    if (code == ATL_OK && in->config != NULL && protobuf_c_message_get_packed_size(&in->config->base) > 0)
+        code = require_privilege(op, "VM.Allocate", err); /* for other settings than those of the backup */
+    if (code == ATL_OK && (in->start || in->live_restore))
+        code = require_privilege(op, "VM.PowerMgmt", err);
+    return code;
+}
+
+/* VM.Backup alone does not allow changing the firewall. */
+static void check_firewall(const struct restore_op *op)
+{
+    if (op->present == NULL || op->plan.restore->firewall == NULL ||
+        require_privilege(op, "VM.Allocate", NULL) == ATL_OK ||
+        require_privilege(op, "VM.Config.Network", NULL) == ATL_OK)
+        return;
+    op->plan.restore->firewall = NULL;
+    atl_request_warn(op->request, "the firewall rules are not restored without VM.Config.Network");
+}
+
 static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
 {
     const struct compute_agent *compute = op->qemu->compute;
@@ -29,14 +74,10 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
     struct compute_file file;
     op->present = NULL;
     if (compute_guest_file(compute, &compute_vm_kind, vmid) == NULL)
-        return ATL_OK;
+        return check_allocate(op, err);
     if (!op->in->force)
         return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
-    /* The privilege on a pool lets a user create guests, but not overwrite those of others. */
-    static const char *const any[] = {"VM.Allocate", NULL};
-    enum atl_code code = atl_authorizer_require(
-        compute->authorizer, atl_request_principal(op->request),
-        atl_arena_format(atl_request_arena(op->request), "/vms/%" PRIu32, vmid), any, err);
+    enum atl_code code = check_overwrite(op, err);
     if (code == ATL_OK)
         code = compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
     if (code == ATL_OK)
@@ -185,6 +226,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
                          op->plan.omitted);
     if (op->present != NULL && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
+    check_firewall(op);
     avoid_uuid_conflict(op);
     compute_vm_normalize_tags(op->qemu, op->plan.config, arena);
     compute_vm_fill_macs(op->qemu, op->plan.config, arena);

@@ -210,6 +210,7 @@ void compute_ct_rpc_delete(struct atl_request *request, const ProtobufCMessage *
     Atoll__Lxc__V1__DeleteRequest copy = *in;
     copy.has_purge = copy.purge = forget;
     spec->remove = &copy;
+    pb_lxc_task_spec_set_purge_jobs(spec, in->purge);
     pb_lxc_task_spec_set_force(spec, force);
     compute_ct_start_task(module, request, "vzdestroy", spec);
 }

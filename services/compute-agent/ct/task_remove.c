@@ -9,6 +9,7 @@
 #include "core/ct/volume.h"
 #include "ct/task.h"
 #include "guest/ha.h"
+#include "guest/purge.h"
 #include "guest/task_volumes.h"
 
 static enum atl_code free_volume(struct compute_ct_task *worker, const char *volume, struct atl_error *err)
@@ -108,7 +109,10 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec
     if (request != NULL && request->has_destroy_unreferenced_disks && request->destroy_unreferenced_disks)
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
-    return compute_guest_delete_file(&worker.guest, err);
+    code = compute_guest_delete_file(&worker.guest, err);
+    if (code == ATL_OK && worker.spec->purge_jobs)
+        compute_guest_purge_jobs(task, worker.vmid);
+    return code;
 }
 
 /* --- resize --- */

@@ -11,6 +11,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.atl.h"
+#include "atoll/qemu/v1/work.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/request.h"
 #include "guest/create.h"
@@ -306,6 +307,7 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
     (*ret_spec)->has_skiplock = skiplock;
     (*ret_spec)->skiplock = skiplock;
     (*ret_spec)->has_purge = (*ret_spec)->purge = forget;
+    pb_qemu_work_set_purge_jobs(*ret_spec, in->purge);
     (*ret_spec)->has_unreferenced = in->has_destroy_unreferenced_disks;
     (*ret_spec)->unreferenced = in->destroy_unreferenced_disks;
     return ATL_OK;

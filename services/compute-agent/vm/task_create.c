@@ -7,6 +7,7 @@
 #include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "guest/incoming.h"
+#include "guest/purge.h"
 #include "guest/task_volumes.h"
 #include "io/process.h"
 #include "io/random.h"
@@ -186,6 +187,8 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, const uint8_t *spec
         code = compute_guest_free_unreferenced(&worker.guest, &all, err);
     if (code == ATL_OK)
         code = compute_guest_delete_file(&worker.guest, err);
+    if (code == ATL_OK && worker.spec->purge_jobs)
+        compute_guest_purge_jobs(task, worker.spec->vmid);
     compute_vm_release_devices(&worker);
     if (worker.file.main->config->ivshmem != NULL) /* a later VM with this id must not see the data */
         (void)unlink(atl_arena_format(&worker.arena, "/dev/shm/atoll-shm-%" PRIu32, worker.spec->vmid));

@@ -142,6 +142,26 @@ enum atl_code backup_job_change(struct atl_section *section, const struct atl_me
     return backup_job_check(section, err);
 }
 
+static bool remove_id(char **text, const char *id, struct atl_arena *arena)
+{
+    struct atl_list ids = atl_list_from_text(*text, arena);
+    if (!atl_list_has(&ids, id))
+        return false;
+    atl_list_remove(&ids, id);
+    *text = ids.count > 0 ? atl_list_to_text(&ids, arena) : NULL;
+    return true;
+}
+
+bool backup_job_forget_guest(Atoll__Backup__V1__JobEntry *job, uint32_t vmid, struct atl_arena *arena)
+{
+    Atoll__Backup__V1__VzdumpOptions *options = job->settings->options;
+    const char *id = atl_arena_format(arena, "%" PRIu32, vmid);
+    if (!remove_id(&options->exclude, id, arena))
+        return remove_id(&options->vmid, id, arena);
+    options->all = options->has_all = true; /* `exclude` has implied it */
+    return true;
+}
+
 enum atl_code backup_job_check(const struct atl_section *section, struct atl_error *err)
 {
     const Atoll__Backup__V1__JobEntry *job = (const void *)section->message;

@@ -34,6 +34,10 @@ ATL_MUST_CHECK enum atl_code backup_job_change(struct atl_section *section, cons
                                                const ProtobufCMessage *request, struct atl_arena *arena,
                                                struct atl_error *err);
 
+/* Removes a guest from `vmid` and `exclude`. Returns false if neither names it. The selection may end up
+ * empty. */
+bool backup_job_forget_guest(Atoll__Backup__V1__JobEntry *job, uint32_t vmid, struct atl_arena *arena);
+
 /* Checks that the job can run, for example after an edit by hand. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code backup_job_check(const struct atl_section *section, struct atl_error *err);
 
