@@ -255,17 +255,33 @@ static void show_exact_status(json_object *row)
         (void)json_object_object_add(row, "status", json_object_get(exact));
 }
 
-/* The `status` of a failed task is its error message, which the column may cut to a harmless word. */
-static void mark_failed_task(json_object *row)
+/* The verification of a backup is an object, which would get no column. */
+static void show_verification(json_object *row)
 {
-    const char *status = json_object_get_string(json_object_object_get(row, "status"));
-    bool ended = json_object_object_get(row, "upid") != NULL &&
-                 json_object_get_int64(json_object_object_get(row, "endtime")) != 0;
-    if (!ended || status == NULL || cli_task_succeeded(status))
+    json_object *state = NULL;
+    if (json_object_object_get_ex(json_object_object_get(row, "verification"), "state", &state))
+        (void)json_object_object_add(row, "verification", json_object_get(state));
+}
+
+/* The status of a failed task is its error message, which the column may cut to a harmless word. */
+static void mark_failure(json_object *row, const char *name)
+{
+    const char *status = json_object_get_string(json_object_object_get(row, name));
+    if (status == NULL || strcmp(status, "running") == 0 || cli_task_succeeded(status))
         return;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     atl_buf_printf(&text, "FAILED: %s", status);
-    (void)json_object_object_add(row, "status", json_object_new_string(text.data));
+    (void)json_object_object_add(row, name, json_object_new_string(text.data));
+}
+
+static void mark_failed_tasks(json_object *row)
+{
+    static const char *const store_jobs[] = {"gc-status", "verify-status", "prune-status", "last-status"};
+    if (json_object_object_get(row, "upid") != NULL &&
+        json_object_get_int64(json_object_object_get(row, "endtime")) != 0)
+        mark_failure(row, "status");
+    for (size_t i = 0; i < ATL_COUNT(store_jobs); i++)
+        mark_failure(row, store_jobs[i]);
 }
 
 static void print_list(json_object *list, const struct atl_message *message,
@@ -285,7 +301,8 @@ static void print_list(json_object *list, const struct atl_message *message,
             continue;
         }
         show_exact_status(row);
-        mark_failed_task(row);
+        show_verification(row);
+        mark_failed_tasks(row);
         measure_row(&table, row);
     }
     remove_empty_columns(&table);
