@@ -11,3 +11,5 @@ add_test(NAME unit.pbs_client COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE
 set_tests_properties(unit.pbs_client PROPERTIES LABELS unit TIMEOUT 300
   ENVIRONMENT "ATL_BUILD_DIR=${CMAKE_BINARY_DIR}")
 atl_fuzzer(fuzz_tar_reader fuzz_tar_reader.c LIBS atl_file_streams)
+atl_fuzzer(fuzz_nbd fuzz_nbd.c LIBS atl_nbd)
+atl_fuzzer(fuzz_pbs_answers fuzz_pbs_answers.c LIBS atl_pbs -Wl,--wrap=atl_pbs_client_call)

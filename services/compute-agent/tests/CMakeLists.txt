@@ -22,6 +22,7 @@ atl_unit_test(test_ct_doc test_ct_doc.c LIBS compute_core atl_proto)
 atl_unit_test(test_ct_setup test_ct_setup.c LIBS compute_core atl_proto LABEL scenario)
 atl_fuzzer(fuzz_lxc_doc fuzz_lxc_doc.c LIBS compute_core atl_proto)
 atl_fuzzer(fuzz_lxc_image fuzz_lxc_image.c LIBS compute_core atl_proto)
+atl_fuzzer(fuzz_restore_config fuzz_restore_config.c ../ct/lxc-files/exclude.c LIBS compute_core atl_proto)
 atl_fuzzer(fuzz_lxc_setup fuzz_lxc_setup.c LIBS compute_core atl_proto)
 
 atl_unit_test(test_compute_fake test_fake.c LIBS compute_drivers)

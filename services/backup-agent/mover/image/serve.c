@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "backup/format/nbd.h"
 #include "image.h"
 #include "io/fs.h"
 
@@ -19,15 +20,9 @@
 
 enum {
     FIXED_NEWSTYLE = 1,
-    OPTION_GO = 7,
     REPLY_ACK = 1,
     REPLY_INFO = 3,
     EXPORT_READ_ONLY = 3, /* with "has flags" */
-    REQUEST_MAGIC = 0x25609513,
-    REPLY_MAGIC = 0x67446698,
-    COMMAND_READ = 0,
-    OPTION_MAX = 8192,
-    READ_MAX = 32 << 20,
     CLIENTS_MAX = 128,
 };
 
@@ -56,16 +51,11 @@ static bool reply_to_option(const struct client *client, uint32_t option, uint32
     return atl_write_all(client->fd, &reply, sizeof reply) && atl_write_all(client->fd, data, size);
 }
 
-/* data: the length of the export's name, then the name. */
 static bool select_export(struct client *client, const uint8_t *data, size_t size)
 {
-    uint32_t length = 0;
-    memcpy(&length, data, sizeof length);
-    length = be32toh(length);
-    for (size_t i = 0; sizeof length + length <= size && i < client->job->disk_count; i++) {
+    for (size_t i = 0; i < client->job->disk_count; i++) {
         const Atoll__Backup__V1__ImageDisk *disk = client->job->disks[i].spec;
-        if (disk->has_fd || strlen(disk->device) != length ||
-            memcmp(disk->device, data + sizeof length, length) != 0)
+        if (disk->has_fd || !atl_nbd_option_names(data, size, disk->device))
             continue;
         const struct __attribute__((packed)) {
             uint16_t type;
@@ -73,8 +63,8 @@ static bool select_export(struct client *client, const uint8_t *data, size_t siz
             uint16_t flags;
         } info = {0, htobe64((disk->size_bytes + 511) / 512 * 512), htobe16(EXPORT_READ_ONLY)};
         client->disk = i;
-        return reply_to_option(client, OPTION_GO, REPLY_INFO, &info, sizeof info) &&
-               reply_to_option(client, OPTION_GO, REPLY_ACK, "", 0);
+        return reply_to_option(client, ATL_NBD_OPTION_GO, REPLY_INFO, &info, sizeof info) &&
+               reply_to_option(client, ATL_NBD_OPTION_GO, REPLY_ACK, "", 0);
     }
     return false;
 }
@@ -85,18 +75,15 @@ static bool negotiate(struct client *client)
         uint64_t server, option;
         uint16_t flags;
     } greeting = {htobe64(SERVER_MAGIC), htobe64(OPTION_MAGIC), htobe16(FIXED_NEWSTYLE)};
-    struct {
-        uint64_t magic;
-        uint32_t option, size;
-    } head;
-    uint8_t data[OPTION_MAX] = {0};
+    uint8_t head[ATL_NBD_OPTION_HEAD], data[ATL_NBD_OPTION_MAX];
+    struct atl_nbd_option option;
     if (!atl_write_all(client->fd, &greeting, sizeof greeting) || !receive(client, data, sizeof(uint32_t)))
         return false;
-    while (receive(client, &head, sizeof head) && be64toh(head.magic) == OPTION_MAGIC &&
-           be32toh(head.size) <= sizeof data && receive(client, data, be32toh(head.size))) {
-        if (be32toh(head.option) == OPTION_GO)
-            return select_export(client, data, be32toh(head.size));
-        if (!reply_to_option(client, be32toh(head.option), REPLY_UNSUPPORTED, "", 0))
+    while (receive(client, head, sizeof head) && atl_nbd_option_decode(head, &option) &&
+           receive(client, data, option.size)) {
+        if (option.number == ATL_NBD_OPTION_GO)
+            return select_export(client, data, option.size);
+        if (!reply_to_option(client, option.number, REPLY_UNSUPPORTED, "", 0))
             break;
     }
     return false;
@@ -105,30 +92,18 @@ static bool negotiate(struct client *client)
 /* A backup that cannot be read ends the process, and with it the restore. */
 static bool answer_request(const struct client *client)
 {
-    struct __attribute__((packed)) {
-        uint32_t magic;
-        uint16_t flags, command;
-        uint64_t cookie, offset;
-        uint32_t size;
-    } request;
+    uint8_t request[ATL_NBD_REQUEST], reply[ATL_NBD_REPLY];
+    struct atl_nbd_read range;
     struct atl_error error = {0};
-    if (!receive(client, &request, sizeof request))
+    if (!receive(client, request, sizeof request) ||
+        !atl_nbd_read_decode(request, client->job->disks[client->disk].spec->size_bytes, &range))
         return false;
-    uint64_t end = client->job->disks[client->disk].spec->size_bytes;
-    uint64_t offset = be64toh(request.offset);
-    size_t size = be32toh(request.size);
-    if (be32toh(request.magic) != REQUEST_MAGIC || be16toh(request.command) != COMMAND_READ ||
-        size > READ_MAX || offset >= end)
-        return false;
-    const struct {
-        uint32_t magic, error;
-        uint64_t cookie;
-    } reply = {htobe32(REPLY_MAGIC), 0, request.cookie};
-    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(size + 1);
-    if (client->read_backup(client->context, client->disk, offset, data,
-                            size < end - offset ? size : (size_t)(end - offset), &error) != ATL_OK)
+    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(range.size + 1);
+    if (client->read_backup(client->context, client->disk, range.offset, data, range.disk_size, &error) !=
+        ATL_OK)
         backup_image_exit(&error);
-    return atl_write_all(client->fd, &reply, sizeof reply) && atl_write_all(client->fd, data, size);
+    atl_nbd_reply_encode(&range, 0, reply);
+    return atl_write_all(client->fd, reply, sizeof reply) && atl_write_all(client->fd, data, range.size);
 }
 
 static void *serve_client(void *user)

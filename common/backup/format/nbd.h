@@ -1,0 +1,38 @@
+/* Parses the messages that a client sends to a read-only NBD server. Pure. */
+#ifndef ATL_BACKUP_FORMAT_NBD_H
+#define ATL_BACKUP_FORMAT_NBD_H
+
+#include "pure/base.h"
+
+enum {
+    ATL_NBD_OPTION_HEAD = 16,
+    ATL_NBD_OPTION_MAX = 8192, /* bytes of the data */
+    ATL_NBD_OPTION_GO = 7,
+    ATL_NBD_REQUEST = 28,
+    ATL_NBD_REPLY = 16,
+    ATL_NBD_READ_MAX = 32 << 20,
+};
+
+struct atl_nbd_option {
+    uint32_t number;
+    uint32_t size; /* of the data that follows */
+};
+/* Returns false for a wrong magic number or too much data. */
+ATL_MUST_CHECK bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD],
+                                          struct atl_nbd_option *ret_option);
+/* True if the data of the option GO asks for this export. */
+bool atl_nbd_option_names(const uint8_t *data, size_t size, const char *name);
+
+struct atl_nbd_read {
+    uint64_t cookie;
+    uint64_t offset;
+    size_t size;      /* of the answer */
+    size_t disk_size; /* the part of it that lies on the disk; zeros follow */
+};
+/* Returns false unless the request is a read that begins on the disk and is not too large. */
+ATL_MUST_CHECK bool atl_nbd_read_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                                        struct atl_nbd_read *ret_read);
+/* `error` is an errno value, or 0 if the data follows. */
+void atl_nbd_reply_encode(const struct atl_nbd_read *read, uint32_t error, uint8_t ret_reply[ATL_NBD_REPLY]);
+
+#endif
