@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The backup server of a node and its stores, driven by a client that shares no code with it."""
+import base64
 import contextlib
+import fcntl
 import hashlib
 import io
 import os
@@ -10,6 +12,8 @@ import socket
 import ssl
 import subprocess
 import unittest
+import zipfile
+from http.client import IncompleteRead
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +21,7 @@ import support_path  # noqa: F401
 from support.backup_store import DISK, StoreClient, pbsblob, pbswire
 from support.node import NodeEnv
 from support.rest import ADMIN, ApiError, Rest, TaskError
+from support.snapshots import Link, Pxar, chunk_path, write_snapshot
 from support.wait import wait_for
 
 PORT = 8007
@@ -62,6 +67,14 @@ class BackupStore(unittest.TestCase):
             call(*args, **params)
         self.assertEqual(caught.exception.status, status, caught.exception)
         self.assertIn(text, str(caught.exception))
+
+    def table(self, *words: str) -> str:
+        return self.env.atoll(*words, "--output", "table").stdout
+
+    def finish(self, answer: tuple[int, Any]) -> None:
+        """Waits for the task that a call to the backup server has started."""
+        self.assertEqual(answer[0], 200, answer)
+        self.env.rest.wait(answer[1])
 
     def fingerprint(self, port: int = PORT) -> str | None:
         """Returns None if nothing listens."""
@@ -195,6 +208,8 @@ class BackupStore(unittest.TestCase):
         chunk.write_bytes(chunk.read_bytes()[:-1])
         self.assertRaisesRegex(TaskError, "failed for 2 snapshots", self.task, "damaged", "verify")
         self.assertEqual([row["verification"]["state"] for row in client.must("GET", "snapshots")], ["failed", "failed", "ok"])
+        self.assertRegex(self.table("datastore", "list"), "damaged +FAILED: ")
+        self.assertRegex(self.table("datastore", "snapshots", "damaged"), "12:00:01Z +failed ")
         self.assertEqual([path.name for path in chunk.parent.glob(chunk.name + "*")], [chunk.name + ".0.bad"])
         self.assertEqual(client.back_up("100", NOON + 2, disk), 1)
         upid = client.must("POST", "verify")
@@ -260,6 +275,115 @@ class BackupStore(unittest.TestCase):
         self.assertRaisesRegex(TaskError, "does not exist", self.task, "near", "sync", "in", "run")
         self.assertEqual(near.times("100"), [NOON + 2])
         wait_for("the results", 60, lambda: [row["last-status"] == "OK" for row in rest.get(jobs)] == [False, True], 0.2)
+
+    def test_a_sync_with_the_default_namespaces_shows_in_the_storages(self) -> None:
+        rest = self.env.rest
+        for store in ("first", "second", "third"):
+            self.create(store, storage=store)
+            self.addCleanup(rest.delete, f"/storage/{store}")
+        self.client("first").back_up("100", NOON, b"disk", ns=rest.get("/storage/first")["namespace"])
+        rest.post(self.path("second", "sync"), id="in", remote="first")
+        rest.post(self.path("second", "sync"), id="out", remote="third", direction="push")
+        for job, storage in (("in", "second"), ("out", "third")):
+            self.task("second", "sync", job, "run")
+            self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", storage, "content"))], [NOON])
+        (self.folder("third") / StoreClient.chunk_path(b"disk")).unlink()
+        self.assertRaises(TaskError, self.task, "third", "verify")
+        self.assertRegex(self.table("storage", "content", "third"), "12:00:00Z +failed ")
+
+    def test_a_client_starts_a_pull_and_a_push(self) -> None:
+        remote = self.create("remote", storage="remote")
+        self.addCleanup(self.env.rest.delete, "/storage/remote")
+        self.create("own").must("POST", "namespace", name="copy")
+        for name in ("100", "101"):
+            remote.back_up(name, NOON, name.encode())
+        eve = self.client("own", self.make_token("eve@pve", "/datastore/own/copy", "PVEDatastoreAdmin"))
+        job = {"store": "own", "ns": "copy", "remote": "remote", "remote_store": "remote"}
+        self.assertRegex(str(eve.rest("POST", "/pull", **job)), "403.*/storage/remote")
+        self.env.rest.put("/access/acl", path="/storage/remote", users="eve@pve", roles="PVEDatastoreAdmin")
+        for status, change in ((403, {"ns": ""}), (400, {"group_filter": "all"}), (501, {"resync_corrupt": 1})):
+            self.assertEqual(eve.rest("POST", "/pull", **{**job, **change})[0], status, change)
+        self.assertRaisesRegex(TaskError, "remote-store must be", self.finish,
+                               eve.rest("POST", "/pull", **{**job, "remote_store": "own"}))
+        self.finish(eve.rest("POST", "/pull", **job, group_filter="group:vm/100", rate_in="10 MiB"))
+        self.assertEqual([(row["backup-id"], row["owner"]) for row in eve.must("GET", "groups", ns="copy")],
+                         [("100", "eve@pve!backup")])
+        self.finish(eve.rest("POST", "/push", **job, remote_ns="back"))
+        self.assertEqual(remote.fetch("download-decoded", ns="back", backup_type="vm", backup_id="100", backup_time=NOON,
+                                      file_name=DISK), b"100")
+        self.assertEqual(self.env.rest.get(self.path("own", "sync")), [])
+
+    def test_groups_and_namespaces_move_and_change_their_owner(self) -> None:
+        client, group = self.create("moved"), {"backup_type": "vm", "backup_id": "100"}
+        for parent, name in (("", "old"), ("old", "deep")):
+            client.must("POST", "namespace", parent=parent, name=name)
+        client.back_up("100", NOON, b"first")
+        client.back_up("100", NOON + 1, b"second", ns="old")
+        client.back_up("101", NOON, b"below", ns="old/deep")
+        client.must("PUT", "protected", protected=1, backup_time=NOON, **group)
+        client.must("PUT", "group-notes", notes="kept", **group)
+        for status, call, params in ((400, "move-group", group), (404, "move-group", {**group, "target_ns": "absent"}),
+                                     (400, "move-namespace", {"ns": "old", "target_ns": "old/deep"})):
+            self.assertEqual(client.ask("POST", call, **params)[0], status, params)
+        kim = self.client("moved", self.make_token("kim@pve", "/datastore/moved/old", "PVEDatastoreAdmin"))
+        self.assertEqual(kim.ask("POST", "move-namespace", ns="old", target_ns="new")[0], 403)
+        self.assertEqual(kim.ask("POST", "move-group", target_ns="old", **group)[0], 403)
+
+        def refused(text: str, call: str, **params: Any) -> None:
+            self.assertRaisesRegex(TaskError, text, self.finish, client.ask("POST", call, **params))
+        refused("already exists", "move-group", target_ns="old", merge_group=0, **group)
+        refused("too deep", "move-namespace", ns="old", target_ns="a/b/c/d/e/f/g")
+        self.env.atoll("datastore", "change-owner", "moved", "--ns", "old", "--group", "vm/100", "--owner", "kim@pve")
+        refused("another owner", "move-group", target_ns="old", **group)
+        self.refused(400, "owner", self.task, "moved", "change-owner", group="vm/100", owner="nobody")
+        self.assertRaisesRegex(TaskError, "does not exist", self.task, "moved", "change-owner", group="ct/1", owner="kim@pve")
+        self.task("moved", "change-owner", group="vm/100", owner="kim@pve")
+
+        with open(self.folder("moved") / ".atoll" / "gc.lock") as lock:  # as a garbage collection does
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            upid = client.must("POST", "move-group", target_ns="old", **group)
+            status = Path(self.env.node.state_dir, "tasks", "backup-agent", upid, "status")
+            wait_for("the move to wait", 60, lambda: status.exists() and "waiting for the garbage" in status.read_text(), 0.1)
+            self.assertEqual(client.times("100"), [NOON])
+        self.env.rest.wait(upid)
+        self.finish(client.ask("POST", "move-namespace", ns="old", target_ns="new"))
+        self.assertEqual([row["ns"] for row in client.must("GET", "namespace")], ["", "new", "new/deep"])
+        rows = client.must("GET", "snapshots", ns="new")
+        self.assertEqual([(row["backup-time"], row["protected"], row["owner"]) for row in rows],
+                         [(NOON + 1, False, "kim@pve"), (NOON, True, "kim@pve")])
+        self.assertEqual((client.must("GET", "groups"), client.must("GET", "group-notes", ns="new", **group)), ([], "kept"))
+        self.assertIn("removed 0 chunks", self.task("moved", "gc"))
+        self.assertIn("3 snapshots passed", self.task("moved", "verify"))
+
+    def test_the_server_lists_and_sends_single_files(self) -> None:
+        client, folder, large = self.create("browsed"), self.folder("browsed"), os.urandom(900000)
+        tree = {"etc": {"empty": b"", "hosts": b"localhost"}, "srv": {"large": large, "shared": Link("etc/hosts", True)}}
+        for name, split, key in (("1", False, None), ("2", True, None), ("3", True, bytes(32))):
+            write_snapshot(folder, f"ct/{name}/2026-01-31T12:00:00Z", Pxar(tree, split).indexes, key)
+        subprocess.run(["chown", "-R", f"--reference={folder}", folder], check=True)
+
+        def select(name: str, path: str) -> dict[str, Any]:
+            return {"backup_type": "ct", "backup_id": name, "backup_time": NOON, "filepath": base64.b64encode(path.encode())}
+        for name, top in (("1", "root.pxar.didx"), ("2", "root.mpxar.didx")):
+            rows = client.must("GET", "catalog", **{**select(name, ""), "filepath": "root"})
+            self.assertEqual([(row["text"], row["type"], row["leaf"]) for row in rows], [(top, "d", False)])
+            for start, more in ((f"/{top}", {}), ("", {"archive_name": top})):
+                row = client.must("GET", "catalog", **select(name, start + "/srv"), **more)[0]
+                self.assertEqual((base64.b64decode(row["filepath"]).decode(), row["size"]), (start + "/srv/large", 900000))
+                self.assertTrue(client.fetch("pxar-file-download", **select(name, start + "/srv/large"), **more) == large)
+            self.assertEqual(client.fetch("pxar-file-download", **select(name, f"/{top}/etc/empty")), b"")
+            packed = zipfile.ZipFile(io.BytesIO(client.fetch("pxar-file-download", **select(name, f"/{top}/srv"))))
+            self.assertTrue((packed.read("srv/large"), packed.read("srv/shared")) == (large, b"localhost"))
+            self.assertEqual(client.fetch("pxar-file-download", tar=1, **select(name, f"/{top}/etc"))[:4].hex(), "28b52ffd")
+        other = self.client("browsed", self.make_token("sam@pve", "/datastore/browsed", "PVEDatastoreUser"))
+        for call in ("catalog", "pxar-file-download"):
+            for status, name, path in ((404, "1", "/root.pxar.didx/absent"), (404, "1", "/absent"), (400, "1", "/a/../b"),
+                                       (400, "3", "/root.mpxar.didx/etc")):
+                self.assertEqual(client.ask("GET", call, **select(name, path))[0], status, (call, path))
+            self.assertEqual(other.ask("GET", call, **select("1", "/root.pxar.didx"))[0], 403)
+        payload = Pxar(tree, True).indexes["root.ppxar.didx"]
+        chunk_path(folder, pbsblob.digest(payload[700000:800000])).write_bytes(pbsblob.encode(b"x"))
+        self.assertRaises(IncompleteRead, client.fetch, "pxar-file-download", **select("2", "/root.mpxar.didx/srv/large"))
 
 
 if __name__ == "__main__":

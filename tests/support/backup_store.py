@@ -1,7 +1,9 @@
 """A client for the backup server of a test node, on top of the independent implementation in tests/formats."""
 import hashlib
+import http.client
 import os
 import sys
+import urllib.parse
 from typing import Any
 
 from .paths import TOP
@@ -24,6 +26,18 @@ class StoreClient(pbswire.Client):
         status, data = self.ask(method, call, **params)
         assert status == 200, (status, data)
         return data
+
+    def fetch(self, call: str, **params: Any) -> bytes:
+        """Returns the bytes of a download."""
+        query = urllib.parse.urlencode({name.replace("_", "-"): value for name, value in params.items()})
+        link = http.client.HTTPSConnection(*self.addr, timeout=60, context=pbswire.trust_all())
+        try:
+            link.request("GET", f"/api2/json/admin/datastore/{self.store}/{call}?{query}", headers=self.auth)
+            answer = link.getresponse()
+            assert answer.status == 200, (answer.status, answer.read())
+            return answer.read()
+        finally:
+            link.close()
 
     def times(self, name: str, **params: Any) -> list[int]:
         return sorted(row["backup-time"] for row in self.must("GET", "snapshots", backup_id=name, **params))

@@ -1,4 +1,6 @@
 /* The service StoreServer: the calls of atoll-backup-store to the agent. */
+#include <string.h>
+
 #include "atoll/access/v1/access.msg.h"
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
@@ -134,13 +136,41 @@ static void handle_issue_ticket(struct atl_request *request, const ProtobufCMess
                        &(const struct atl_call_options){.parent = request}, on_logged_in, op);
 }
 
+/* A sync uses the account of the storage, so it needs the same privilege as a sync job. */
+static enum atl_code check_sync(const struct backup_stores *stores,
+                                const Atoll__Datastore__V1__StartJobRequest *params, struct atl_arena *arena,
+                                struct atl_error *err)
+{
+    const char *path = atl_arena_format(arena, "/storage/%s", params->sync->remote);
+    char *user = atl_arena_strdup(arena, params->user);
+    char *token = atl_tokenid_valid(user) ? strrchr(user, '!') : NULL;
+    struct atl_subject subject;
+    if (token != NULL)
+        *token++ = '\0';
+    enum atl_code code = atl_subject_init(&subject, atl_authorizer_acl(stores->agent->authorizer), user,
+                                          token, atl_clock_wall_seconds(), arena, err);
+    if (code == ATL_OK &&
+        (atl_subject_granted(&subject, path).privs & atl_priv_from_text("Datastore.Allocate")) == 0)
+        code =
+            atl_fail(err, ATL_E_DENIED, "remote", "permission check failed (%s, Datastore.Allocate)", path);
+    return code == ATL_OK ? backup_check_remote(stores, params->sync->remote, err) : code;
+}
+
 static void handle_start_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct backup_stores *stores = user;
     const Atoll__Datastore__V1__StartJobRequest *params = (const void *)input;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
+    struct atl_error error = {0};
+    if (params->sync != NULL && check_sync(stores, params, atl_request_arena(request), &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
     job.store = backup_stores_need(stores->file, request, params->store);
     job.verify = params->verify;
+    job.move = params->move;
+    job.sync = params->sync;
+    job.remote_store = params->remote_store;
     if (job.store != NULL)
         backup_job_reply(stores, request, params->user, &job);
 }

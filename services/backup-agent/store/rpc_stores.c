@@ -139,6 +139,21 @@ static void handle_prune(struct atl_request *request, const ProtobufCMessage *in
     start_job(user, request, params.store, &job);
 }
 
+static void handle_change_owner(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Datastore__V1__ChangeOwnerRequest params =
+        *(const Atoll__Datastore__V1__ChangeOwnerRequest *)input;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    struct atl_error error = {0};
+    job.change_owner = &params;
+    if (atl_userid_valid(params.owner) || atl_tokenid_valid(params.owner)) {
+        start_job(user, request, params.store, &job);
+        return;
+    }
+    atl_fail(&error, ATL_E_INVALID, "owner", "owner must be a user or an API token");
+    atl_request_fail(request, &error, NULL);
+}
+
 static void handle_get_server(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     (void)input;
@@ -171,6 +186,7 @@ void backup_serve_stores(struct backup_stores *stores)
         {"Collect", handle_collect},
         {"Verify", handle_verify},
         {"Prune", handle_prune},
+        {"ChangeOwner", handle_change_owner},
         {"ListSyncs", backup_handle_list_syncs},
         {"CreateSync", backup_handle_create_sync},
         {"UpdateSync", backup_handle_update_sync},

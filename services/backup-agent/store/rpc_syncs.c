@@ -38,7 +38,7 @@ void backup_handle_list_syncs(struct atl_request *request, const ProtobufCMessag
     atl_request_reply(request, &reply.base);
 }
 
-static enum atl_code check_remote(const struct backup_stores *stores, const char *storage,
+enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
                                   struct atl_error *err)
 {
     const struct atl_file *file = atl_tree_cache_get(stores->agent->tree_cache, "storage.cfg");
@@ -67,7 +67,7 @@ void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessa
     else if (draft->n_syncs >= SYNCS_MAX)
         atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
     else if (backup_check_sync(params->settings, &error) == ATL_OK)
-        error.code = check_remote(user, params->remote, &error);
+        error.code = backup_check_remote(user, params->remote, &error);
     sync.id = params->id;
     sync.store = params->store;
     sync.remote = params->remote;

@@ -5,12 +5,12 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
-#include "atoll/task/v1/common.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "io/zone.h"
 #include "store/stores.h"
+#include "task/request.h"
 
 #define RUNNING "running"
 
@@ -38,15 +38,21 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
 {
     if (job->sync != NULL)
         return BACKUP_TASK_SYNC;
+    if (job->move != NULL)
+        return BACKUP_TASK_MOVE;
+    if (job->change_owner != NULL)
+        return BACKUP_TASK_OWNER;
     if (job->prune != NULL)
         return BACKUP_TASK_PRUNE;
     return job->verify != NULL ? BACKUP_TASK_VERIFY : BACKUP_TASK_GC;
 }
 
-/* Dry runs and checks of single snapshots leave no record; `upid` is then NULL. */
+/* Only the runs of scheduled jobs leave a record. For the others, such as dry runs, `upid` is NULL. */
 static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const Atoll__Datastore__V1__Job *job)
 {
     Atoll__Datastore__V1__Store *store = backup_find_store(file, job->store->store);
+    if (job->move != NULL || job->change_owner != NULL || job->remote_store != NULL)
+        return (struct run){0};
     if (job->sync != NULL) {
         Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store->store, job->sync->id);
         return RUN_OF(sync, last);
@@ -112,9 +118,7 @@ void backup_job_reply(struct backup_stores *stores, struct atl_request *request,
         record_run(stores, run, upid, RUNNING);
         save_runs(stores);
     }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    reply.upid = upid;
-    atl_request_reply(request, &reply.base);
+    atl_task_answer(request, upid);
 }
 
 /* Returns true if the run has ended since the last call. */

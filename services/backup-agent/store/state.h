@@ -14,6 +14,8 @@
 #define BACKUP_TASK_GC      "storegc"
 #define BACKUP_TASK_VERIFY  "storeverify"
 #define BACKUP_TASK_PRUNE   "storeprune"
+#define BACKUP_TASK_MOVE    "storemove"
+#define BACKUP_TASK_OWNER   "storeowner"
 #define BACKUP_TASK_SYNC    "storesync" /* its id is STORE+JOB */
 
 #endif

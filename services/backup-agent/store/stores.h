@@ -75,6 +75,9 @@ void backup_serve_store_server(struct backup_stores *stores);
 atl_handler_fn backup_handle_list_stores, backup_handle_get_store, backup_handle_list_snapshots;
 atl_handler_fn backup_handle_list_syncs, backup_handle_create_sync, backup_handle_update_sync,
     backup_handle_delete_sync, backup_handle_run_sync;
+/* Errors: INVALID the storage is not of type pbs. */
+ATL_MUST_CHECK enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
+                                                 struct atl_error *err);
 void backup_queries_done(struct backup_stores *stores);
 
 #endif

@@ -108,6 +108,11 @@ function Stores({ node }: { node: string }) {
 }
 
 function Snapshots({ node, store }: StoreProps) {
+    const form = (row: Row) => ({
+        method: `POST ${API}/{store}/change-owner`,
+        fixed: { node, store, ns: toText(row.ns), group: toText(row.group) },
+        first: ['owner'],
+    });
     return (
         <Section
             title={t('snapshots')}
@@ -124,6 +129,7 @@ function Snapshots({ node, store }: StoreProps) {
                 'comment',
             ]}
             empty={t('noSnapshots')}
+            actions={[{ name: 'owner', icon: 'lock', label: t('changeOwner'), form }]}
         />
     );
 }

@@ -168,6 +168,22 @@ enum atl_code backup_request_parse_head(struct backup_request *request, const ch
     return code;
 }
 
+/* A form repeats the name of a list. For other parameters, the last value counts. */
+static void add_param(struct backup_request *request, const struct atl_param *param)
+{
+    struct json_object *value = json_object_new_string(param->value);
+    if (strcmp(param->name, "group-filter") != 0) {
+        json_object_object_add(request->params, param->name, value);
+        return;
+    }
+    struct json_object *list = json_object_object_get(request->params, param->name);
+    if (!json_object_is_type(list, json_type_array)) {
+        list = json_object_new_array();
+        json_object_object_add(request->params, param->name, list);
+    }
+    json_object_array_add(list, value);
+}
+
 static enum atl_code add_form(struct backup_request *request, const char *text, size_t length,
                               struct atl_error *err)
 {
@@ -176,7 +192,7 @@ static enum atl_code add_form(struct backup_request *request, const char *text, 
     enum atl_code code = atl_form_params(text, length, &request->arena, &params, &count, err);
     for (size_t i = 0; code == ATL_OK && i < count; i++)
         if (params[i].value != NULL)
-            json_object_object_add(request->params, params[i].name, json_object_new_string(params[i].value));
+            add_param(request, &params[i]);
     return code;
 }
 
@@ -280,6 +296,29 @@ const char *backup_param_namespace(struct backup_request *request, const char *n
         return ns;
     record_fault(request, name, "is not a valid namespace");
     return "";
+}
+
+unsigned int backup_param_depth(struct backup_request *request)
+{
+    uint64_t depth = backup_param_number(request, "max-depth", ATL_PBS_NAMESPACE_DEPTH_MAX);
+    return depth < ATL_PBS_NAMESPACE_DEPTH_MAX ? (unsigned int)depth : ATL_PBS_NAMESPACE_DEPTH_MAX;
+}
+
+const char *backup_param_words(struct backup_request *request, const char *name)
+{
+    ATL_BUF_AT_EXIT struct atl_buf words = {0};
+    struct json_object *list = json_object_object_get(request->params, name);
+    if (!json_object_is_type(list, json_type_array))
+        return backup_param_text(request, name, NULL);
+    for (size_t i = 0; i < json_object_array_length(list); i++) {
+        struct json_object *item = json_object_array_get_idx(list, i);
+        size_t length = (size_t)json_object_get_string_len(item); /* 0 unless it is a string */
+        if (length == 0 || strcspn(json_object_get_string(item), " ") != length)
+            record_fault(request, name, "must be a list of texts without blanks");
+        else
+            atl_buf_printf(&words, "%s%s", words.length > 0 ? " " : "", json_object_get_string(item));
+    }
+    return words.length > 0 ? atl_arena_strdup(&request->arena, words.data) : NULL;
 }
 
 enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err)

@@ -52,6 +52,9 @@ const char *backup_param_need_text(struct backup_request *request, const char *n
 uint64_t backup_param_need_number(struct backup_request *request, const char *name);
 struct atl_pbs_digest backup_param_need_digest(struct backup_request *request, const char *name);
 const char *backup_param_namespace(struct backup_request *request, const char *name); /* "" if missing */
+unsigned int backup_param_depth(struct backup_request *request); /* max-depth; all levels if missing */
+/* Joins the values of a list with blanks. Returns NULL if it is missing. */
+const char *backup_param_words(struct backup_request *request, const char *name);
 ATL_MUST_CHECK enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err);
 
 int backup_status_of(enum atl_code code);

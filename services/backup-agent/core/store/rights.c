@@ -75,3 +75,14 @@ unsigned int backup_rights_on(const Atoll__Datastore__V1__AdmittedStore *admitte
         return 0;
     return strcmp(deepest->ns, ns) == 0 ? deepest->rights : deepest->below;
 }
+
+bool backup_rights_hold_below(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns,
+                              enum backup_right right)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    unsigned int rights = backup_rights_on(admitted, backup_namespace_join(ns, "-", &arena));
+    for (size_t i = 0; i < admitted->n_grant; i++)
+        if (backup_namespace_below(admitted->grant[i]->ns, ns) != NULL)
+            rights &= admitted->grant[i]->rights & admitted->grant[i]->below;
+    return (rights & right) != 0;
+}

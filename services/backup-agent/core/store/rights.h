@@ -22,5 +22,8 @@ unsigned int backup_rights_on(const Atoll__Datastore__V1__AdmittedStore *admitte
 const char *backup_namespace_below(const char *ns, const char *parent);
 unsigned int backup_namespace_depth(const char *ns);
 const char *backup_namespace_join(const char *parent, const char *rest, struct atl_arena *arena);
+/* True if the user has the right on every namespace below `ns`, also on those that do not exist yet. */
+bool backup_rights_hold_below(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns,
+                              enum backup_right right);
 
 #endif

@@ -8,10 +8,13 @@ foreach(script start init)
 endforeach()
 file(CONFIGURE OUTPUT vm_scripts.h CONTENT "${arrays}")
 
-add_executable(atoll-backup-browse backup.c download.c listing.c main.c tree_pxar.c tree_tar.c tree_vm.c vm.c)
+# The backup server also uses this part.
+atl_library(backup_browse backup.c download.c listing.c tree_pxar.c
+  LIBS atl_file_streams atl_vma_image atl_pbs_place atl_io)
+
+add_executable(atoll-backup-browse main.c tree_tar.c tree_vm.c vm.c)
 target_include_directories(atoll-backup-browse PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(atoll-backup-browse PRIVATE atl_file_streams atl_vma_image atl_pbs_place atl_stream atl_io
-  atl_flags)
+target_link_libraries(atoll-backup-browse PRIVATE backup_browse atl_nbd atl_stream atl_flags)
 atl_program(atoll-backup-browse)
 install(TARGETS atoll-backup-browse RUNTIME DESTINATION libexec/atoll)
 

@@ -64,13 +64,8 @@ static enum atl_code connect_reader(struct backup_browse *browse, struct atl_err
                : atl_pbs_reader_open(place->client, &place->snapshot, place->key, &browse->reader, err);
 }
 
-static enum atl_code open_snapshot(struct backup_browse *browse, struct atl_error *err)
+void backup_browse_read_parts(struct backup_browse *browse)
 {
-    enum atl_code code = atl_pbs_place_init(&browse->place, browse->message, err);
-    if (code == ATL_OK)
-        code = connect_reader(browse, err);
-    if (code != ATL_OK)
-        return code;
     const struct atl_pbs_manifest *manifest = atl_pbs_reader_manifest(browse->reader);
     browse->parts = atl_arena_array(&browse->arena, struct backup_browse_part, manifest->file_count + 1);
     for (size_t i = 0; i < manifest->file_count; i++) {
@@ -80,7 +75,16 @@ static enum atl_code open_snapshot(struct backup_browse *browse, struct atl_erro
             browse->parts[browse->part_count++] = (struct backup_browse_part){
                 atl_arena_strdup(&browse->arena, file->name), file->size, is_disk, 0, NULL};
     }
-    return ATL_OK;
+}
+
+static enum atl_code open_snapshot(struct backup_browse *browse, struct atl_error *err)
+{
+    enum atl_code code = atl_pbs_place_init(&browse->place, browse->message, err);
+    if (code == ATL_OK)
+        code = connect_reader(browse, err);
+    if (code == ATL_OK)
+        backup_browse_read_parts(browse);
+    return code;
 }
 
 enum atl_code backup_browse_open(struct backup_browse *browse, struct atl_error *err)

@@ -47,6 +47,8 @@ struct backup_browse {
 };
 
 ATL_MUST_CHECK enum atl_code backup_browse_open(struct backup_browse *browse, struct atl_error *err);
+/* Replaces backup_browse_open() for a caller that has set `reader`. */
+void backup_browse_read_parts(struct backup_browse *browse);
 bool backup_browse_is_tar(const struct backup_browse *browse);
 /* Finds the part that the first component of the path names. Returns NULL if there is none. */
 struct backup_browse_part *backup_browse_find(struct backup_browse *browse, const char *path);
@@ -99,9 +101,9 @@ struct backup_browse_download {
     const struct backup_browse_tree *tree;
     const char *path;
     bool tar;
-    const char *address;
-    /* Sends the offer to the client. It runs once, when the path is known to exist. */
-    void (*on_offer)(Atoll__Backup__V1__FileDownloadReply *reply, void *user);
+    /* Runs once before the first byte, when the path is known to exist. May be NULL. */
+    enum atl_code (*open)(void *user, const char *filename, struct atl_error *err);
+    enum atl_code (*write)(void *user, const void *bytes, size_t size, struct atl_error *err);
     void *user;
 };
 ATL_MUST_CHECK enum atl_code backup_browse_download(struct backup_browse *browse,

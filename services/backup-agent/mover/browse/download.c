@@ -9,16 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "atoll/backup/v1/file_restore.msg.h"
-#include "atoll/console/v1/console.msg.h"
 #include "browse.h"
 #include "io/fs.h"
-#include "io/loop.h"
-#include "stream/console.h"
 
 enum { PIECE_BYTES = 65536, LINKS_MAX_BYTES = 256 << 20 };
-#define CONNECT_TIME (30 * ATL_SECOND)
-#define WRITE_TIME   (10 * ATL_MINUTE)
 
 struct link {
     const char *target; /* first, so that links compare like texts */
@@ -30,7 +24,7 @@ struct download_op {
     const struct backup_browse_download *download;
     struct atl_arena arena;
     const char *top; /* the name of the selection */
-    struct atl_stream *stream;
+    bool is_open;
     struct atl_error stream_error;
     struct archive *archive; /* NULL: a single file */
     size_t entry_count;
@@ -52,10 +46,9 @@ static enum atl_code check_archive(const struct download_op *op, bool ok, struct
 static la_ssize_t on_output(ATL_UNUSED struct archive *archive, void *user, const void *bytes, size_t size)
 {
     struct download_op *op = user;
-    if (!op->stream || op->stream_error.code != ATL_OK)
+    if (!op->is_open || op->stream_error.code != ATL_OK)
         return -1;
-    return atl_stream_write(op->stream, bytes, size, atl_clock_monotonic() + WRITE_TIME, &op->stream_error) ==
-                   ATL_OK
+    return op->download->write(op->download->user, bytes, size, &op->stream_error) == ATL_OK
                ? (la_ssize_t)size
                : -1;
 }
@@ -74,20 +67,12 @@ static enum atl_code open_archive(struct download_op *op, struct atl_error *err)
 
 static enum atl_code open_stream(struct download_op *op, bool is_file, struct atl_error *err)
 {
-    ATL_CLEANUP(atl_stream_server_close) struct atl_stream_server *server = NULL;
-    struct atl_stream_offer offer;
-    enum atl_code code = atl_stream_listen(op->download->address, &server, &offer, err);
-    if (code != ATL_OK)
-        return code;
-    const char *ending = op->download->tar ? ".tar.zst" : ".zip";
-    Atoll__Backup__V1__FileDownloadReply reply = pb_backup_file_download_reply();
-    reply.filename = atl_arena_format(&op->arena, "%s%s", backup_browse_readable(op->top, &op->arena),
-                                      is_file ? "" : ending);
-    reply.offer = pb_console_offer_new(&op->arena);
-    reply.offer->stream = atl_stream_offer_pack(&offer, &op->arena);
-    op->download->on_offer(&reply, op->download->user);
-    char channel[ATL_STREAM_CHANNEL_MAX + 1];
-    code = atl_stream_accept(server, atl_clock_monotonic() + CONNECT_TIME, &op->stream, channel, err);
+    const struct backup_browse_download *download = op->download;
+    const char *ending = download->tar ? ".tar.zst" : ".zip";
+    const char *filename = atl_arena_format(&op->arena, "%s%s", backup_browse_readable(op->top, &op->arena),
+                                            is_file ? "" : ending);
+    enum atl_code code = download->open ? download->open(download->user, filename, err) : ATL_OK;
+    op->is_open = code == ATL_OK;
     return code != ATL_OK || is_file ? code : open_archive(op, err);
 }
 
@@ -97,7 +82,7 @@ static enum atl_code write_bytes(struct download_op *op, const void *bytes, size
     op->written += size;
     if (op->archive)
         return check_archive(op, archive_write_data(op->archive, bytes, size) == (la_ssize_t)size, err);
-    return atl_stream_write(op->stream, bytes, size, atl_clock_monotonic() + WRITE_TIME, err);
+    return op->download->write(op->download->user, bytes, size, err);
 }
 
 static enum atl_code fill_hole(struct download_op *op, uint64_t end, struct atl_error *err)
@@ -186,7 +171,7 @@ static enum atl_code on_entry(void *user, const struct atl_pxar_entry *entry, st
     struct download_op *op = user;
     bool is_link = entry->kind == ATL_PXAR_HARDLINK, is_top = strcmp(entry->path, op->download->path) == 0;
     enum atl_code code =
-        op->stream ? ATL_OK : open_stream(op, is_top && (is_link || entry->kind == ATL_PXAR_FILE), err);
+        op->is_open ? ATL_OK : open_stream(op, is_top && (is_link || entry->kind == ATL_PXAR_FILE), err);
     if (code != ATL_OK)
         return code;
     if (op->entry_count++ > 0 && !op->archive)
@@ -282,7 +267,7 @@ static enum atl_code send_selection(struct download_op *op, struct atl_error *er
 {
     const struct backup_browse_sink sink = {on_entry, on_content, op};
     enum atl_code code = op->download->tree->walk(op->browse, &op->download->path, 1, &sink, err);
-    if (code == ATL_OK && !op->stream)
+    if (code == ATL_OK && !op->is_open)
         return ATL_E_ABSENT;
     if (code == ATL_OK && op->link_count > 0)
         code = copy_links(op, err);
@@ -294,8 +279,6 @@ static enum atl_code send_selection(struct download_op *op, struct atl_error *er
     if (code == ATL_OK) /* the VM may have hidden a failed read */
         code = op->browse->read_error.code;
     pthread_mutex_unlock(&op->browse->lock);
-    if (code == ATL_OK)
-        code = atl_stream_finish(op->stream, atl_clock_monotonic() + WRITE_TIME, err);
     return code;
 }
 
@@ -305,7 +288,7 @@ enum atl_code backup_browse_download(struct backup_browse *browse,
     struct download_op op = {.browse = browse, .download = download};
     op.top = *download->path ? atl_pxar_path_name(download->path) : "root";
     enum atl_code code = send_selection(&op, err);
-    atl_stream_close(&op.stream); /* first, so that a broken archive gets no valid end */
+    op.is_open = false; /* first, so that a broken archive gets no valid end */
     archive_write_free(op.archive);
     atl_arena_done(&op.arena);
     return code;

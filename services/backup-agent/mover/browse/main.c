@@ -18,8 +18,14 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/file_restore.msg.h"
+#include "atoll/console/v1/console.msg.h"
 #include "browse.h"
 #include "io/fs.h"
+#include "io/loop.h"
+#include "stream/console.h"
+
+#define CONNECT_TIME (30 * ATL_SECOND)
+#define WRITE_TIME   (10 * ATL_MINUTE)
 
 enum { CONTROL_FD = 3, REQUEST_MAX_BYTES = 1 << 20, RELEASE_AFTER_MS = 5000 };
 
@@ -120,23 +126,52 @@ static enum atl_code list_files(const char *path, struct atl_arena *arena,
     return code;
 }
 
-static void on_offer(Atoll__Backup__V1__FileDownloadReply *offer, void *user)
+struct output {
+    const char *address;
+    bool is_offered;
+    struct atl_stream *stream;
+};
+
+/* Sends the offer of a stream to the client, and waits for its connection. */
+static enum atl_code open_output(void *user, const char *filename, struct atl_error *err)
 {
+    struct output *output = user;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_CLEANUP(atl_stream_server_close) struct atl_stream_server *server = NULL;
+    struct atl_stream_offer offer;
+    enum atl_code code = atl_stream_listen(output->address, &server, &offer, err);
+    if (code != ATL_OK)
+        return code;
     Atoll__Backup__V1__BrowseReply reply = pb_backup_browse_reply();
-    reply.download = offer;
+    reply.download = pb_backup_file_download_reply_new(&arena);
+    reply.download->filename = atl_arena_strdup(&arena, filename);
+    reply.download->offer = pb_console_offer_new(&arena);
+    reply.download->offer->stream = atl_stream_offer_pack(&offer, &arena);
     send_reply(&reply);
-    *(bool *)user = true;
+    output->is_offered = true;
+    char channel[ATL_STREAM_CHANNEL_MAX + 1];
+    return atl_stream_accept(server, atl_clock_monotonic() + CONNECT_TIME, &output->stream, channel, err);
+}
+
+static enum atl_code write_output(void *user, const void *bytes, size_t size, struct atl_error *err)
+{
+    const struct output *output = user;
+    return atl_stream_write(output->stream, bytes, size, atl_clock_monotonic() + WRITE_TIME, err);
 }
 
 static enum atl_code download_files(const char *path, bool tar, const char *address, struct atl_error *err)
 {
-    bool offered = false;
-    struct backup_browse_download download = {find_tree(path), path, tar, address, on_offer, &offered};
+    struct output output = {.address = address};
+    const struct backup_browse_download download = {find_tree(path), path,         tar,
+                                                    open_output,     write_output, &output};
     if (!download.tree && *path == '\0')
         return atl_fail(err, ATL_E_INVALID, "filepath",
                         "choose a disk, an archive, a folder or a file to download");
     enum atl_code code = download.tree ? backup_browse_download(&browse, &download, err) : ATL_E_ABSENT;
-    if (code != ATL_OK && offered && browse.message != NULL)
+    if (code == ATL_OK)
+        code = atl_stream_finish(output.stream, atl_clock_monotonic() + WRITE_TIME, err);
+    atl_stream_close(&output.stream);
+    if (code != ATL_OK && output.is_offered && browse.message != NULL)
         fprintf(stderr, "the download from %s broke off: %s\n", browse.message->volid, err->text);
     return code;
 }

@@ -12,16 +12,12 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "backup/format/nbd.h"
 #include "browse.h"
 #include "io/fs.h"
 #include "vm_scripts.h"
 
-enum {
-    LOG_BYTES = 65536,
-    NBD_READ_MAX = 32 << 20,
-    NBD_REQUEST_MAGIC = 0x25609513,
-    NBD_REPLY_MAGIC = 0x67446698
-};
+enum { LOG_BYTES = 65536 };
 
 struct disk {
     struct backup_browse *browse;
@@ -75,26 +71,17 @@ static bool send_greeting(const struct disk *disk)
 /* Any request other than a read ends the connection. */
 static bool serve_read(const struct disk *disk, struct atl_buf *data)
 {
-    struct __attribute__((packed)) {
-        uint32_t magic;
-        uint16_t flags, type;
-        uint64_t handle, offset;
-        uint32_t size;
-    } request;
-    if (atl_read_all(disk->fd, &request, sizeof request) != sizeof request ||
-        be32toh(request.magic) != NBD_REQUEST_MAGIC || request.type != 0 ||
-        be32toh(request.size) > NBD_READ_MAX)
+    uint8_t request[ATL_NBD_REQUEST], reply[ATL_NBD_REPLY];
+    struct atl_nbd_read range;
+    if (atl_read_all(disk->fd, request, sizeof request) != sizeof request ||
+        !atl_nbd_read_decode(request, disk->part->size, &range) || range.disk_size != range.size)
         return false;
-    size_t size = be32toh(request.size);
     struct atl_error error = {0};
-    bool ok = backup_browse_read(disk->browse, disk->part, be64toh(request.offset),
-                                 atl_buf_reserve(data, size), size, &error) == ATL_OK;
-    struct {
-        uint32_t magic, error;
-        uint64_t handle;
-    } reply = {htobe32(NBD_REPLY_MAGIC), htobe32(ok ? 0 : EIO), request.handle};
-    return atl_write_all(disk->fd, &reply, sizeof reply) &&
-           (!ok || atl_write_all(disk->fd, data->data, size));
+    bool ok = backup_browse_read(disk->browse, disk->part, range.offset, atl_buf_reserve(data, range.size),
+                                 range.size, &error) == ATL_OK;
+    atl_nbd_reply_encode(&range, ok ? 0 : EIO, reply);
+    return atl_write_all(disk->fd, reply, sizeof reply) &&
+           (!ok || atl_write_all(disk->fd, data->data, range.size));
 }
 
 static void *serve_disk(void *user)

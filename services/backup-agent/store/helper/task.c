@@ -45,10 +45,39 @@ static enum atl_code run_prune(const struct backup_work *work, const Atoll__Data
     return code == ATL_OK ? backup_prune(work, &scope, &retention, job->prune->dry_run, err) : code;
 }
 
+static enum atl_code run_move(const struct backup_work *work, const Atoll__Datastore__V1__Move *params,
+                              struct atl_error *err)
+{
+    const struct backup_move move = {.scope = scope_of(params->scope),
+                                     .target_ns = params->target_ns,
+                                     .merges = params->merge,
+                                     .deletes_source = params->delete_source};
+    return backup_move(work, &move, err);
+}
+
+static enum atl_code change_owner(const struct backup_work *work,
+                                  const Atoll__Datastore__V1__ChangeOwnerRequest *params,
+                                  struct atl_arena *arena, struct atl_error *err)
+{
+    struct backup_ref group = {.ns = params->ns != NULL ? params->ns : ""};
+    char *id = atl_arena_strdup(arena, params->group);
+    const char *type = strsep(&id, "/");
+    enum atl_code code = atl_pbs_snapshot_init(&group.snapshot, type, id, 1, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_FREE_AT_EXIT char *path = backup_group_path(&group, NULL);
+    if (!backup_path_exists(work->store->fd, path))
+        return atl_fail(err, ATL_E_ABSENT, "group", "group '%s' does not exist", path);
+    backup_work_log(work, "changing the owner of %s from '%s' to '%s'", path,
+                    backup_group_read(work->store, &group, "owner", arena), params->owner);
+    return backup_group_write(work->store, &group, "owner", params->owner, err);
+}
+
 /* The place of any new backup on the storage tells the server and the account. */
-static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datastore__V1__Sync *sync,
+static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
                               struct atl_arena *arena, struct atl_error *err)
 {
+    const Atoll__Datastore__V1__Sync *sync = job->sync;
     Atoll__Backup__V1__PlanRequest plan = pb_backup_plan_request();
     const ProtobufCMessage *output = NULL;
     plan.storage = sync->remote;
@@ -63,6 +92,10 @@ static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datas
         ((const Atoll__Backup__V1__BackupPlace *)output)->repository;
     if (remote == NULL)
         return atl_fail(err, ATL_E_INVALID, "remote", "storage '%s' is not of type pbs", sync->remote);
+    if (job->remote_store != NULL && strcmp(job->remote_store, remote->datastore) != 0)
+        return atl_fail(err, ATL_E_INVALID, "remote-store",
+                        "remote-store must be '%s', the datastore of storage '%s'", remote->datastore,
+                        sync->remote);
     const struct atl_pbs_repository repository = {.server = remote->server,
                                                   .port = (uint16_t)remote->port,
                                                   .datastore = remote->datastore,
@@ -92,7 +125,11 @@ enum atl_code backup_run_task(struct atl_task *task, const uint8_t *spec, size_t
     if (code != ATL_OK)
         return code;
     if (job->sync != NULL)
-        return run_sync(&work, job->sync, &arena, err);
+        return run_sync(&work, job, &arena, err);
+    if (job->move != NULL)
+        return run_move(&work, job->move, err);
+    if (job->change_owner != NULL)
+        return change_owner(&work, job->change_owner, &arena, err);
     if (job->verify != NULL)
         return run_verify(&work, job->verify, err);
     if (job->prune != NULL)

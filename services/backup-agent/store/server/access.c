@@ -140,19 +140,19 @@ enum atl_code backup_access_find(const struct backup_access *access, struct back
 }
 
 enum atl_code backup_access_start_job(const struct backup_access *access,
-                                      Atoll__Datastore__V1__VerifyRequest *verify, struct backup_call *call)
+                                      Atoll__Datastore__V1__StartJobRequest *job, struct backup_call *call)
 {
-    Atoll__Datastore__V1__StartJobRequest input = pb_datastore_start_job_request();
-    input.store = access->admitted->store->store;
-    input.user = access->admission->user;
-    input.verify = verify;
-    if (verify != NULL) {
-        pb_datastore_verify_request_set_node(verify, access->connection->node);
-        verify->store = input.store;
+    job->store = access->admitted->store->store;
+    job->user = access->admission->user;
+    if (job->verify != NULL) {
+        pb_datastore_verify_request_set_node(job->verify, access->connection->node);
+        job->verify->store = job->store;
     }
+    if (job->sync != NULL)
+        job->sync->owner = job->user;
     const ProtobufCMessage *output = NULL;
     enum atl_code code = backup_ask_agent(access->connection, &atl_rpc_datastore_v1_StoreServer_StartJob,
-                                          &input.base, call, &output);
+                                          &job->base, call, &output);
     if (code != ATL_OK)
         return code;
     return backup_call_reply(call, json_object_new_string(((const Atoll__Task__V1__TaskRef *)output)->upid));

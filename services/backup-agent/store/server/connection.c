@@ -1,5 +1,4 @@
 /* HTTP/1.1 on one connection: REST calls, and the upgrade to a session. */
-#include <json-c/json.h>
 #include <malloc.h>
 #include <signal.h>
 #include <string.h>
@@ -13,37 +12,6 @@
 #define TRANSFER_TIMEOUT (30 * ATL_MINUTE)
 
 enum { LOGIN_BYTES_MAX = 16384, READ_BYTES = 16384, LARGE_ALLOCATION = 32 << 20 };
-
-void backup_call_done(struct backup_call *call)
-{
-    backup_request_done(&call->request);
-    atl_buf_done(&call->body);
-    atl_buf_done(&call->reply);
-}
-
-enum atl_code backup_call_reply(struct backup_call *call, struct json_object *data)
-{
-    atl_buf_reset(&call->reply);
-    atl_buf_text(&call->reply, "{\"data\":");
-    atl_buf_text(&call->reply, json_object_to_json_string_ext(data, JSON_C_TO_STRING_NOSLASHESCAPE));
-    atl_buf_char(&call->reply, '}');
-    json_object_put(data);
-    return ATL_OK;
-}
-
-const char *backup_call_seal(struct backup_call *call)
-{
-    if (call->error.code != ATL_OK) {
-        atl_buf_reset(&call->reply);
-        atl_buf_text(&call->reply, call->error.text);
-        return "text/plain; charset=utf-8";
-    }
-    if (call->is_binary)
-        return "application/octet-stream";
-    if (call->reply.length == 0)
-        backup_call_reply(call, NULL);
-    return "application/json;charset=UTF-8";
-}
 
 static bool read_more(struct backup_connection *connection)
 {
@@ -106,6 +74,35 @@ static bool write_reply(struct backup_connection *connection, struct backup_call
     backup_socket_set_timeout(&connection->socket, stays_open ? TRANSFER_TIMEOUT : STRANGER_TIMEOUT);
     return backup_socket_write(&connection->socket, head.data, head.length) &&
            backup_socket_write(&connection->socket, call->reply.data, call->reply.length);
+}
+
+bool backup_call_stream(struct backup_connection *connection, struct backup_call *call, const void *bytes,
+                        size_t size)
+{
+    ATL_BUF_AT_EXIT struct atl_buf piece = {0};
+    if (size == 0)
+        return true;
+    if (!call->is_streamed)
+        atl_buf_text(
+            &piece,
+            "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nTransfer-Encoding: chunked\r\n"
+            "X-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n");
+    call->is_streamed = true;
+    atl_buf_printf(&piece, "%zx\r\n", size);
+    atl_buf_add(&piece, bytes, size);
+    atl_buf_text(&piece, "\r\n");
+    backup_socket_set_timeout(&connection->socket, TRANSFER_TIMEOUT);
+    return backup_socket_write(&connection->socket, piece.data, piece.length);
+}
+
+/* Without the last piece, the client knows that the answer is incomplete. */
+static void end_stream(struct backup_connection *connection, const struct backup_call *call)
+{
+    static const char last[] = "0\r\n\r\n";
+    if (call->error.code == ATL_OK)
+        (void)!backup_socket_write(&connection->socket, last, sizeof last - 1);
+    else
+        atl_log(ATL_WARNING, "store-request-failed", "a download broke off: %s", call->error.text);
 }
 
 /* Returns CANCELLED after the session, because no further answer follows. */
@@ -174,6 +171,10 @@ static bool serve_request(struct backup_connection *connection)
     if (code == ATL_E_CANCELLED)
         return false;
     call.error.code = code;
+    if (call.is_streamed) {
+        end_stream(connection, &call);
+        return false;
+    }
     if (code == ATL_E_IO)
         atl_log(ATL_WARNING, "store-request-failed", "%s", call.error.text);
     bool stays_open = access.admission != NULL && !call.request.closes &&

@@ -2,7 +2,6 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "atoll/datastore/v1/datastore.msg.h"
 #include "service/service.h"
 #include "store/server/server.h"
 #include "store/state.h"
@@ -82,46 +81,6 @@ static enum atl_code get_gc(struct backup_access *access, struct backup_call *ca
     return backup_call_reply(call, data != NULL ? data : json_object_new_object());
 }
 
-static enum atl_code start_gc(struct backup_access *access, struct backup_call *call)
-{
-    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_ADMIN, call);
-    return code == ATL_OK ? backup_access_start_job(access, NULL, call) : code;
-}
-
-static enum atl_code start_verify(struct backup_access *access, struct backup_call *call)
-{
-    struct backup_request *request = &call->request;
-    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
-    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
-    verify.scope = &scope;
-    pb_datastore_scope_set_ns(&scope, backup_param_namespace(request, "ns"));
-    pb_datastore_scope_set_backup_type(&scope, backup_param_text(request, "backup-type", NULL));
-    pb_datastore_scope_set_backup_id(&scope, backup_param_text(request, "backup-id", NULL));
-    uint64_t depth = backup_param_number(request, "max-depth", ATL_PBS_NAMESPACE_DEPTH_MAX);
-    uint64_t days = backup_param_number(request, "outdated-after", UINT32_MAX);
-    uint64_t time = backup_param_number(request, "backup-time", 0);
-    depth = depth < ATL_PBS_NAMESPACE_DEPTH_MAX ? depth : ATL_PBS_NAMESPACE_DEPTH_MAX;
-    pb_datastore_scope_set_max_depth(&scope, scope.backup_id != NULL ? 0 : (uint32_t)depth);
-    pb_datastore_verify_request_set_ignore_verified(&verify,
-                                                    backup_param_flag(request, "ignore-verified", true));
-    if (days < UINT32_MAX)
-        pb_datastore_verify_request_set_outdated_after(&verify, (uint32_t)days);
-    if (time != 0)
-        pb_datastore_verify_request_set_backup_time(&verify, (int64_t)time);
-    enum atl_code code = backup_params_check(request, &call->error);
-    if (code == ATL_OK)
-        code = backup_access_need(access, scope.ns, BACKUP_RIGHT_ADMIN, call);
-    /* The task's log names the snapshots of all namespaces that it visits. */
-    for (size_t i = 0; code == ATL_OK && scope.max_depth > 0 && i < access->admitted->n_grant; i++) {
-        const Atoll__Datastore__V1__Grant *grant = access->admitted->grant[i];
-        if (backup_namespace_below(grant->ns, scope.ns) != NULL &&
-            (grant->rights & grant->below & BACKUP_RIGHT_ADMIN) == 0)
-            code = atl_fail(&call->error, ATL_E_DENIED, "max-depth",
-                            "permission check failed for a namespace below; use max-depth=0");
-    }
-    return code == ATL_OK ? backup_access_start_job(access, &verify, call) : code;
-}
-
 static enum atl_code reply_task_status(const struct atl_task_info *info, struct backup_call *call)
 {
     struct json_object *data = json_object_new_object();
@@ -162,13 +121,8 @@ static enum atl_code reply_task_log(struct atl_task_reader *reader, const struct
     return ATL_OK;
 }
 
-static enum atl_code fail_route(const char *path, struct backup_call *call)
+static enum atl_code fail_route(struct backup_call *call)
 {
-    static const char *const unbuilt[] = {
-        "catalog", "pxar-file-download", "move-group", "move-namespace", "pull", "push"};
-    for (size_t i = 0; i < ATL_COUNT(unbuilt); i++)
-        if (strcmp(path, unbuilt[i]) == 0)
-            return atl_fail(&call->error, ATL_E_UNIMPLEMENTED, NULL, "'%s' is not implemented", path);
     return atl_fail(&call->error, ATL_E_ABSENT, NULL, "no such call: %s %s", call->request.method,
                     call->request.path);
 }
@@ -195,7 +149,7 @@ static enum atl_code serve_task(struct backup_access *access, const char *rest, 
     else if (code == ATL_OK && strcmp(route, "DELETE ") == 0)
         code = atl_task_stop(reader, upid, &call->error);
     else if (code == ATL_OK)
-        code = fail_route(rest, call);
+        code = fail_route(call);
     atl_task_reader_free(reader);
     return code;
 }
@@ -207,8 +161,10 @@ static const struct route {
 } store_routes[] = {
     {"GET", "status", get_status},
     {"GET", "gc", get_gc},
-    {"POST", "gc", start_gc},
-    {"POST", "verify", start_verify},
+    {"POST", "gc", backup_rest_start_gc},
+    {"POST", "verify", backup_rest_start_verify},
+    {"POST", "move-group", backup_rest_move_group},
+    {"POST", "move-namespace", backup_rest_move_namespace},
     {"GET", "namespace", backup_rest_list_namespaces},
     {"POST", "namespace", backup_rest_create_namespace},
     {"DELETE", "namespace", backup_rest_delete_namespace},
@@ -227,6 +183,8 @@ static const struct route {
     {"PUT", "protected", backup_rest_set_protected},
     {"GET", "download", backup_rest_download},
     {"GET", "download-decoded", backup_rest_download_decoded},
+    {"GET", "catalog", backup_rest_list_catalog},
+    {"GET", "pxar-file-download", backup_rest_download_files},
     {"POST", "upload-backup-log", backup_rest_upload_log},
 };
 
@@ -243,7 +201,7 @@ static enum atl_code serve_store(struct backup_access *access, const char *rest,
             backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call);
         return code == ATL_OK ? store_routes[i].fn(access, call) : code;
     }
-    return fail_route(path, call);
+    return fail_route(call);
 }
 
 enum atl_code backup_rest_serve(struct backup_access *access, const char *path, struct backup_call *call)
@@ -258,7 +216,9 @@ enum atl_code backup_rest_serve(struct backup_access *access, const char *path, 
         return list_stores(access, call);
     if (strncmp(path, stores, sizeof stores - 1) == 0)
         return serve_store(access, path + sizeof stores - 1, call);
+    if (strcmp(call->request.method, "POST") == 0 && (strcmp(path, "pull") == 0 || strcmp(path, "push") == 0))
+        return backup_rest_sync(access, path, call);
     if (strncmp(after_node, tasks, sizeof tasks - 1) == 0)
         return serve_task(access, after_node + sizeof tasks - 1, call);
-    return fail_route(path, call);
+    return fail_route(call);
 }

@@ -16,10 +16,8 @@ static bool is_visible(const Atoll__Datastore__V1__AdmittedStore *admitted, cons
 
 enum atl_code backup_rest_list_namespaces(struct backup_access *access, struct backup_call *call)
 {
-    uint64_t depth = backup_param_number(&call->request, "max-depth", ATL_PBS_NAMESPACE_DEPTH_MAX);
-    const struct backup_scope scope = {
-        .ns = backup_param_namespace(&call->request, "parent"),
-        .max_depth = depth < ATL_PBS_NAMESPACE_DEPTH_MAX ? (unsigned int)depth : ATL_PBS_NAMESPACE_DEPTH_MAX};
+    const struct backup_scope scope = {.ns = backup_param_namespace(&call->request, "parent"),
+                                       .max_depth = backup_param_depth(&call->request)};
     struct atl_list names = {0};
     enum atl_code code = backup_params_check(&call->request, &call->error);
     if (code == ATL_OK && !is_visible(access->admitted, scope.ns))

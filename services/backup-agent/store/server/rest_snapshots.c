@@ -166,12 +166,13 @@ enum atl_code backup_rest_download(struct backup_access *access, struct backup_c
 
 enum atl_code backup_rest_download_decoded(struct backup_access *access, struct backup_call *call)
 {
+    const char *name = backup_param_need_text(&call->request, "file-name");
+    enum atl_pbs_file_kind kind = atl_pbs_file_kind_of(name);
+    if (kind != ATL_PBS_FILE_BLOB && kind != ATL_PBS_FILE_OTHER)
+        return backup_rest_download_index(access, name, call);
     enum atl_code code = backup_rest_download(access, call);
     if (code != ATL_OK)
         return code;
-    if (atl_pbs_file_kind_of(backup_param_need_text(&call->request, "file-name")) != ATL_PBS_FILE_BLOB)
-        return atl_fail(&call->error, ATL_E_UNIMPLEMENTED, "file-name",
-                        "download-decoded is implemented only for blobs; use a reader session");
     ATL_BUF_AT_EXIT struct atl_buf blob = call->reply;
     call->reply = (struct atl_buf){0};
     struct atl_pbs_codec *codec = atl_pbs_codec_new(NULL);

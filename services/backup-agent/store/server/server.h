@@ -25,6 +25,7 @@ struct backup_call {
     struct atl_buf body;
     struct atl_buf reply; /* empty: {"data":null} */
     bool is_binary;
+    bool is_streamed; /* a part of the answer has been sent */
     struct atl_error error;
 };
 void backup_call_done(struct backup_call *call);
@@ -32,6 +33,9 @@ void backup_call_done(struct backup_call *call);
 enum atl_code backup_call_reply(struct backup_call *call, struct json_object *data);
 /* Puts the error or the default into `reply`. Returns the content type. */
 const char *backup_call_seal(struct backup_call *call);
+/* Sends the next bytes of a large answer, in HTTP/1.1. Returns false if the client has left. */
+ATL_MUST_CHECK bool backup_call_stream(struct backup_connection *connection, struct backup_call *call,
+                                       const void *bytes, size_t size);
 
 /* The user of a call, and the store that it names. */
 struct backup_access {
@@ -61,9 +65,9 @@ ATL_MUST_CHECK enum atl_code backup_access_find(const struct backup_access *acce
                                                 struct backup_ref *ret_ref);
 ATL_MUST_CHECK enum atl_code backup_call_read_ref(struct backup_call *call, bool with_time,
                                                   struct backup_ref *ret_ref);
-/* Starts a verification, or a garbage collection if `verify` is NULL, and answers with the UPID. */
+/* Adds the store and the user to the job, starts its task, and answers with the UPID. */
 ATL_MUST_CHECK enum atl_code backup_access_start_job(const struct backup_access *access,
-                                                     Atoll__Datastore__V1__VerifyRequest *verify,
+                                                     Atoll__Datastore__V1__StartJobRequest *job,
                                                      struct backup_call *call);
 
 /* --- the REST API --- */
@@ -81,6 +85,14 @@ backup_route_fn backup_rest_list_namespaces, backup_rest_create_namespace, backu
 backup_route_fn backup_rest_list_snapshots, backup_rest_delete_snapshot, backup_rest_list_files,
     backup_rest_get_notes, backup_rest_set_notes, backup_rest_get_protected, backup_rest_set_protected,
     backup_rest_download, backup_rest_download_decoded, backup_rest_upload_log;
+backup_route_fn backup_rest_list_catalog, backup_rest_download_files;
+backup_route_fn backup_rest_start_gc, backup_rest_start_verify, backup_rest_move_group,
+    backup_rest_move_namespace;
+ATL_MUST_CHECK enum atl_code backup_rest_download_index(struct backup_access *access, const char *name,
+                                                        struct backup_call *call);
+/* `direction` is "pull" or "push". */
+ATL_MUST_CHECK enum atl_code backup_rest_sync(struct backup_access *access, const char *direction,
+                                              struct backup_call *call);
 
 void backup_json_text(struct json_object *object, const char *name, const char *text);
 void backup_json_number(struct json_object *object, const char *name, int64_t number);

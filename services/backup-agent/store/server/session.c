@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
 #include "core/store/upload.h"
 #include "io/log.h"
 #include "io/random.h"
@@ -245,6 +246,8 @@ static void verify_new(const struct backup_session *session)
     ATL_CLEANUP(backup_call_done) struct backup_call call = {0};
     Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
     Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
+    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
+    job.verify = &verify;
     verify.scope = &scope;
     pb_datastore_scope_set_ns(&scope, session->ref.ns);
     pb_datastore_scope_set_max_depth(&scope, 0);
@@ -252,7 +255,7 @@ static void verify_new(const struct backup_session *session)
     pb_datastore_scope_set_backup_id(&scope, session->ref.snapshot.id);
     pb_datastore_verify_request_set_backup_time(&verify, session->ref.snapshot.time);
     pb_datastore_verify_request_set_ignore_verified(&verify, true); /* a prune may be faster */
-    if (backup_access_start_job(session->access, &verify, &call) != ATL_OK)
+    if (backup_access_start_job(session->access, &job, &call) != ATL_OK)
         atl_log(ATL_WARNING, "store-job-failed", "cannot verify the new snapshot: %s", call.error.text);
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/store/filter.h"
 #include "core/store/marks.h"
+#include "core/store/sync_request.h"
 #include "core/store/upload.h"
 
 enum { IMAGE_BYTES_MAX = 1 << 30 }; /* larger images only cost memory */
@@ -43,7 +44,11 @@ static void serve(struct backup_upload *upload, struct backup_request *request)
     (void)(backup_filter_apply(backup_param_text(request, "filter", NULL), "vm/100", &passes, NULL) ==
            ATL_OK);
     read_upid(backup_param_text(request, "upid", ""));
-    if (strstr(request->path, "chunk") != NULL) {
+    Atoll__Datastore__V1__Sync *sync = NULL;
+    if (strcmp(request->path, "pull") == 0 &&
+        backup_sync_from_request(request, "pull", &sync, NULL) == ATL_OK) {
+        atl_assert(sync->settings->max_depth <= ATL_PBS_NAMESPACE_DEPTH_MAX);
+    } else if (strstr(request->path, "chunk") != NULL) {
         struct atl_pbs_digest digest = backup_param_need_digest(request, "digest");
         atl_pbs_digest_map_set(&upload->known, &digest,
                                1 + (uint32_t)(backup_param_number(request, "size", 0) % 99));

@@ -8,6 +8,7 @@
 #include "core/store/rights.h"
 #include "core/store/settings.h"
 #include "core/store/sync_plan.h"
+#include "core/store/sync_request.h"
 #include "core/store/upload.h"
 
 #define REQUEST_AT_EXIT ATL_CLEANUP(backup_request_done)
@@ -166,6 +167,45 @@ static void a_missed_run_is_due(void **state)
     assert_false(backup_is_due(NULL, 0, 86400, NULL));
 }
 
+static enum atl_code parse_pull(struct backup_request *request, const char *query,
+                                Atoll__Datastore__V1__Sync **ret_sync)
+{
+    ATL_FREE_AT_EXIT char *head = atl_format("POST /pull?store=a&remote=b&%s HTTP/1.1\r\n\r\n", query);
+    assert_int_equal(parse(request, head), ATL_OK);
+    return backup_sync_from_request(request, "pull", ret_sync, NULL);
+}
+
+static void a_pull_keeps_all_filters_and_converts_its_rate(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *query;
+        enum atl_code code;
+        uint32_t kib_s;
+    } cases[] = {{"rate-in=1.5+MiB", ATL_OK, 1536},
+                 {"rate-in=1024kb", ATL_OK, 1000},
+                 {"rate-in=1", ATL_OK, 1},
+                 {"rate-out=1M", ATL_OK, 0},
+                 {"rate-in=fast", ATL_E_INVALID, 0},
+                 {"rate-in=1iB", ATL_E_INVALID, 0},
+                 {"group-filter=type:vm+type:ct", ATL_E_INVALID, 0},
+                 {"resync-corrupt=1", ATL_E_UNIMPLEMENTED, 0}};
+    Atoll__Datastore__V1__Sync *sync = NULL;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        REQUEST_AT_EXIT struct backup_request request = {0};
+        sync = NULL;
+        assert_int_equal(parse_pull(&request, cases[i].query, &sync), cases[i].code);
+        assert_int_equal(sync != NULL ? sync->settings->rate : 0, cases[i].kib_s);
+    }
+    REQUEST_AT_EXIT struct backup_request request = {0};
+    sync = NULL;
+    assert_int_equal(parse_pull(&request, "group-filter=type:vm&group-filter=exclude:group:vm/1", &sync),
+                     ATL_OK);
+    atl_assert(sync != NULL);
+    assert_string_equal(sync->settings->group_filter, "type:vm exclude:group:vm/1");
+    assert_string_equal(sync->settings->remote_ns, "/");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +216,7 @@ int main(void)
         cmocka_unit_test(a_filter_includes_and_then_excludes),
         cmocka_unit_test(a_sync_copies_newer_snapshots_and_removes_only_its_own),
         cmocka_unit_test(the_time_of_a_verification_comes_from_its_upid),
+        cmocka_unit_test(a_pull_keeps_all_filters_and_converts_its_rate),
         cmocka_unit_test(a_missed_run_is_due),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

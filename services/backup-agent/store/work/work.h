@@ -47,6 +47,16 @@ struct backup_verify {
 ATL_MUST_CHECK enum atl_code backup_verify(const struct backup_work *work, const struct backup_verify *verify,
                                            struct atl_error *err);
 
+struct backup_move {
+    struct backup_scope scope;
+    const char *target_ns; /* takes the place of scope.ns */
+    bool merges;           /* into existing groups with the same owner */
+    bool deletes_source;   /* the emptied namespaces */
+};
+/* Errors: EXISTS; CONFLICT a group or a snapshot is in use; INVALID the target. */
+ATL_MUST_CHECK enum atl_code backup_move(const struct backup_work *work, const struct backup_move *move,
+                                         struct atl_error *err);
+
 struct backup_prune_plan {
     struct backup_refs snapshots;
     struct atl_retained *marks; /* one for each snapshot */

@@ -1,0 +1,16 @@
+/* Turns the calls pull and push of the backup server into a sync job. */
+#ifndef BACKUP_CORE_STORE_SYNC_REQUEST_H
+#define BACKUP_CORE_STORE_SYNC_REQUEST_H
+
+#include "atoll/datastore/v1/datastore.pb-c.h"
+#include "core/store/request.h"
+
+/*
+ * `direction` is "pull" or "push". The job lives in the arena of the request. It always has both namespaces,
+ * and no owner. Errors: INVALID; UNIMPLEMENTED an option that Atoll lacks.
+ */
+ATL_MUST_CHECK enum atl_code backup_sync_from_request(struct backup_request *request, const char *direction,
+                                                      Atoll__Datastore__V1__Sync **ret_sync,
+                                                      struct atl_error *err);
+
+#endif
