@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Single files from backups of every kind. Independent programs write the backups, and the stand-in serves them."""
+"""Single files and live restores from backups of every kind: those of independent programs, and those of vzdump."""
 import base64
 import glob
 import io
@@ -10,6 +10,7 @@ import struct
 import subprocess
 import sys
 import tarfile
+import time
 import unittest
 import urllib.parse
 import zipfile
@@ -18,11 +19,13 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support import disk_layouts
 from support.cli import atoll_command
 from support.deploy import guests
 from support.node import NodeEnv
 from support.paths import TOP, binary
 from support.rest import ApiError, Rest
+from support.skips import FULL
 from support.snapshots import MTIME, Link, Pxar, chunk_path, key_file, pbsblob, write_snapshot
 from support.wait import wait_for, wait_for_api
 
@@ -31,6 +34,9 @@ LARGE = random.Random(1).randbytes(700000)
 ODD = "a b'$(x)\n한글"
 TREE = {"etc": {"hosts": b"localhost\n", ODD: b"odd", "raw\udcff": b"raw", "empty": {}, "link": Link("hosts")},
         "srv": {"large": LARGE, "shared": Link("etc/hosts", True), "twin": Link("srv/large", True)}}
+
+# The targets of vzdump. `plain` and `sealed` use the node's own store, without and with encryption.
+TARGETS = [("sealed", "0"), ("plain", "0"), *(("archives", compress) for compress in ("lzo", "gzip", "zstd", "0"))]
 
 
 def run(*command: str) -> None:
@@ -67,6 +73,19 @@ class FileRestore(unittest.TestCase):
         for storage, key in (("server", KEY), ("wrong", bytes(32))):
             cls.rest.post("/storage", storage=storage, type="pbs", server="127.0.0.1", port=18007, datastore="test",
                           username="test@pbs", password="secret", fingerprint=fingerprint, **{"encryption-key": key_file(key)})
+        cls.env.set_up_storage()
+        cls.env.atoll("datastore", "create", "main", str(cls.top / "store"), "--storage", "plain")
+        cls.env.atoll("datastore", "create", "safe", str(cls.top / "safe"), "--storage", "sealed")
+        cls.rest.put("/storage/sealed", **{"encryption-key": "autogen"})
+        cls.install_kernel()
+
+    @classmethod
+    def install_kernel(cls) -> None:
+        """The machine may have no kernel, so the node gets the one of the test guests."""
+        root = cls.top / "restore-kernel"
+        run("dpkg", "-x", max(glob.glob(guests.IMAGES + "/deb/linux-image-*.deb")), str(root))
+        run("/sbin/depmod", "-b", str(root), os.listdir(root / "lib/modules")[0])
+        cls.addClassCleanup(shutil.rmtree, root)
 
     def locate(self, verb: str, volume: str, path: str) -> tuple[str, dict[str, str]]:
         filepath = base64.b64encode(os.fsencode(path)).decode()
@@ -168,23 +187,15 @@ class FileRestore(unittest.TestCase):
         self.rest.put("/access/acl", path="/vms/205", users="ann@pve", roles="PVEVMUser")
         self.assertIn("etc", self.list(volume, "/", ann))
 
-    def install_kernel(self) -> None:
-        """The machine may have no kernel, so the node gets the one of the test guests."""
-        guests.make_images(None, None)
-        root = self.top / "restore-kernel"
-        run("dpkg", "-x", max(glob.glob(guests.IMAGES + "/deb/linux-image-*.deb")), str(root))
-        run("/sbin/depmod", "-b", str(root), os.listdir(root / "lib/modules")[0])
-        self.addCleanup(shutil.rmtree, root)
-
     def make_disk(self) -> bytes:
         """A partition with ext4, behind an empty one."""
         image = self.top / "ext4.raw"
+        image.write_bytes(b"")
         run("/sbin/mke2fs", "-q", "-t", "ext4", "-d", str(self.files), str(image), "8M")
         table = struct.pack("<4xB3xII4xB3xII32x", 0x83, 2048, 2048, 0x83, 4096, 16384)
         return (bytes(446) + table + b"\x55\xaa").ljust(2 << 20, b"\0") + image.read_bytes()
 
     def test_the_disks_of_a_vm(self) -> None:
-        self.install_kernel()
         disk = self.make_disk()
         disks = {"drive-scsi0.img.fidx": disk, "drive-scsi1.img.fidx": bytes(1 << 20), "drive-efidisk0.img.fidx": b"x" * 512}
         write_snapshot(self.store, f"vm/300/{WHEN}", disks, KEY)
@@ -210,6 +221,64 @@ class FileRestore(unittest.TestCase):
         self.env.wait_restarted(self.env.kill("compute-agent"), 60)
         wait_for("the movers and their VMs to end", 60, lambda: not users())
         wait_for_api("the agent to answer again", 60, lambda: self.list(volume, "/"))
+
+    # --- the backups of vzdump ---
+
+    def do(self, *path: object, **params: Any) -> None:
+        self.rest.wait(self.rest.post(self.env.path(*path), **params))
+
+    def back_up(self, vmid: int, storage: str, compress: str, **options: Any) -> str:
+        time.sleep(1 - time.time() % 1)  # a backup is named after its second
+        self.do("vzdump", vmid=vmid, storage=storage, compress=compress, **options)
+        row = max(self.rest.get(self.env.path("storage", storage, "content"), vmid=vmid), key=lambda row: row["ctime"])
+        self.assertEqual(bool(row.get("encrypted")), storage == "sealed")
+        return row["volid"]
+
+    def disk_of(self, vmid: int, drive: str) -> Path:
+        name = self.rest.get(self.env.path("qemu", vmid, "config"))[drive].split(",")[0].split(":")[1]
+        return self.top / "local/images" / name
+
+    def test_vzdump_of_a_container(self) -> None:
+        self.env.make_ct(400, start=False)
+        plain = self.dump / self.back_up(400, "archives", "0").split("/")[1]
+        with tarfile.open(plain) as archive:
+            largest = max(archive.getmembers(), key=lambda member: member.size)
+            path, content = largest.name.lstrip("."), archive.extractfile(largest).read()
+        cases = [(*target, "metadata", "" if target[0] == "archives" else "/root.mpxar.didx") for target in TARGETS]
+        for storage, compress, mode, top in (*cases, ("sealed", "0", "legacy", "/root.pxar.didx"), cases[1]):
+            volume = self.back_up(400, storage, compress, **{"pbs-change-detection-mode": mode})
+            self.assertIn("passwd", self.list(volume, top + "/etc"))
+            self.assertTrue(self.download(volume, top + path) == content, volume)
+
+    def test_vzdump_of_a_vm_with_common_disk_layouts(self) -> None:
+        folder = self.top / "flat"
+        write_tree(folder, folder, {"large": LARGE, "긴-Name.text": b"name"})
+        images = {kind: disk_layouts.make_file_system(kind, folder) for kind in disk_layouts.SIZES_MIB}
+        self.do("qemu", vmid=410, scsi0="local:0.3203125,format=raw", sata1="local:0.03125,format=qcow2")
+        disk_layouts.write_gpt_disk(self.top / "gpt", [images["vfat"], images["xfs"], images["btrfs"]])
+        disk_layouts.write_mbr_disk(self.top / "mbr", images["ntfs"],
+                                    disk_layouts.make_physical_volume("guest-vg", "root", images["ext4"]))
+        for drive, image, kind in (("scsi0", "gpt", "raw"), ("sata1", "mbr", "qcow2")):
+            run("qemu-img", "convert", "-O", kind, str(self.top / image), str(self.disk_of(410, drive)))
+        places = ("scsi0{}/part/1", "scsi0{}/part/2", "scsi0{}/part/3", "sata1{}/part/1", "sata1{}/lvm/guest-vg/root")
+        for storage, compress in TARGETS if FULL else TARGETS[:1]:  # each one boots a VM
+            volume = self.back_up(410, storage, compress)
+            for place in places:
+                root = "/drive-" + place.format("" if storage == "archives" else ".img.fidx")
+                self.assertLessEqual(set(os.listdir(folder)), set(self.list(volume, root)), root)
+                self.assertTrue(self.download(volume, root + "/large") == LARGE, root)
+
+    def test_vzdump_of_a_vm_restores_live_and_shows_its_disk(self) -> None:
+        (self.top / "small").write_bytes(self.make_disk())
+        self.do("qemu", vmid=420, memory=64, freeze=1, scsihw="virtio-scsi-pci", scsi0="local:0.01,format=qcow2")
+        run("qemu-img", "convert", "-O", "qcow2", str(self.top / "small"), str(self.disk_of(420, "scsi0")))
+        for storage, compress in TARGETS:
+            volume = self.back_up(420, storage, compress)
+            self.do("qemu", vmid=421, archive=volume, force=1, **{"live-restore": 1})
+            self.assertEqual(self.rest.get(self.env.path("qemu", 421, "status", "current"))["status"], "running")
+            self.do("qemu", 421, "status", "stop")
+            run("qemu-img", "compare", "-q", str(self.top / "small"), str(self.disk_of(421, "scsi0")))
+            self.assertEqual(list(self.list(volume, "/")), ["drive-scsi0" + ("" if storage == "archives" else ".img.fidx")])
 
 
 if __name__ == "__main__":
