@@ -42,6 +42,19 @@ static void check_range(const struct checker *checker, const struct atl_field *f
         atl_codec_fault(checker->faults, name, "value must have a maximum value of %s, got %s", max, got);
 }
 
+/* A long pattern does not fit into the message, and a part of it helps nobody. */
+static void report_mismatch(const struct checker *checker, const struct atl_field *field, const char *name,
+                            const char *value)
+{
+    enum { SHOWN_PATTERN_MAX = 80 };
+    if (strlen(field->pattern) > SHOWN_PATTERN_MAX && field->summary != NULL)
+        atl_codec_fault(checker->faults, name, "value does not match the regex pattern, got %s. %s",
+                        atl_codec_quoted(field, value).text, field->summary);
+    else
+        atl_codec_fault(checker->faults, name, "value does not match the regex pattern '%.80s', got %s",
+                        field->pattern, atl_codec_quoted(field, value).text);
+}
+
 static void report_not_in_set(const struct checker *checker, const struct atl_field *field, const char *name,
                               const char *value)
 {
@@ -97,8 +110,7 @@ static void check_text(const struct checker *checker, const struct atl_field *fi
         atl_codec_fault(checker->faults, name, "invalid format - value does not look like %s, got %s",
                         expected, atl_codec_quoted(field, value).text);
     else if (field->pattern != NULL && !atl_pattern_matches(field->pattern, value, length))
-        atl_codec_fault(checker->faults, name, "value does not match the regex pattern '%.80s', got %s",
-                        field->pattern, atl_codec_quoted(field, value).text);
+        report_mismatch(checker, field, name, value);
     else
         check_length(checker, field, name, value, length);
 }
