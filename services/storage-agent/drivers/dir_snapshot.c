@@ -74,15 +74,13 @@ enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t
 static enum atl_code run_internal(const struct storage_snapshot *snapshot, const char *action,
                                   struct atl_error *err)
 {
-    static const char image[] = "json:{\"driver\":\"qcow2\",\"backing\":null,"
-                                "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"}}";
     ATL_CLOSE_AT_EXIT int fd = -1;
     enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &fd, err);
     if (code == ATL_OK && strcmp(action, "-a") == 0)
         code = dir_remove_bitmaps(fd, err);
     if (code != ATL_OK)
         return code;
-    const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, image, NULL};
+    const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, dir_qcow2_alone, NULL};
     return storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err);
 }
 
