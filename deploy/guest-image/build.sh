@@ -117,6 +117,7 @@ make_vm_root()
     chmod 755 "$root/etc/udhcpc.sh"
     script vm/rcS "$root/etc/rcS"
     script vm/cloud-init "$root/sbin/cloud-init"
+    script vm/guest-agent "$root/sbin/guest-agent"
     script vm/power-button "$root/sbin/power-button"
     script vm/shutdown "$root/sbin/shutdown"
     install -m 644 "$here/vm/inittab" "$root/etc/inittab"

@@ -145,6 +145,12 @@ const char *cli_json_text(const char *json, const char *key, struct atl_arena *a
 ATL_MUST_CHECK enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport *transport,
                                              struct atl_arena *arena, struct atl_error *err);
 
+/* `qm guest exec`: runs a program in a VM, waits as args->exec says, and prints the result. */
+ATL_MUST_CHECK enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *transport,
+                                          struct atl_arena *arena, struct atl_errors *errors,
+                                          struct atl_error *err);
+extern const char cli_exec_help[];
+
 /*
  * Prepares a backup to standard output, or a restore from standard input or a relative path, and adjusts the
  * parameters. Does nothing for other commands. Call cli_backup_end() in any case.

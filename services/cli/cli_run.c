@@ -126,6 +126,10 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         return cli_console_run(args, transport, arena, &errors, &err) == ATL_OK
                    ? 0
                    : cli_report_error(&err, &errors);
+    if (form == CLI_FORM_EXEC)
+        return cli_exec_run(args, transport, arena, &errors, &err) == ATL_OK
+                   ? 0
+                   : cli_report_error(&err, &errors);
     if (form == CLI_FORM_IMPORT)
         return cli_import_disk(args, transport, arena, &err) == ATL_OK ? 0 : cli_report_error(&err, &errors);
     enum atl_code code = call_command(args, transport, arena, &json, &errors, &err);

@@ -50,11 +50,14 @@ int main(int argc, char **argv)
     args->is_link = aliases.is_link;
     if (cli_args_parse(&commands, aliases.argc, aliases.argv, &arena, args, &err) != ATL_OK)
         return cli_report_error(&err, &none);
+    args->exec = aliases.exec;
     hide_secrets(args, argc, argv, &arena);
     if (args->version)
         return puts("atoll " ATL_VERSION) == EOF;
     if (args->help || args->command == NULL) {
         cli_help(&commands, args->noun, args->command, &text);
+        if (aliases.form == CLI_FORM_EXEC)
+            atl_buf_text(&text, cli_exec_help);
         return fputs(text.data, stdout) == EOF;
     }
     return cli_run(args, &commands, aliases.form, &arena);

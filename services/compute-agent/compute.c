@@ -190,10 +190,23 @@ void *compute_module_state(const struct compute_agent *compute, const struct com
 
 /* --- tasks --- */
 
+static bool has_task_type(const struct compute_module *module, const char *type)
+{
+    for (size_t i = 0; i < module->task_count; i++)
+        if (strcmp(module->tasks[i].type, type) == 0)
+            return true;
+    return false;
+}
+
 bool compute_task_is_console(const char *type)
 {
-    for (size_t i = 0; i < compute_console_module.task_count; i++)
-        if (strcmp(compute_console_module.tasks[i].type, type) == 0)
+    return has_task_type(&compute_console_module, type);
+}
+
+bool compute_task_is_own(const char *type)
+{
+    for (size_t i = 0; i < ATL_COUNT(all_modules); i++)
+        if (has_task_type(all_modules[i], type))
             return true;
     return false;
 }

@@ -77,6 +77,8 @@ bool compute_task_succeeded(const struct atl_task_info *info);
 
 /* True for the task of a console session, which changes nothing and delays no other task. */
 bool compute_task_is_console(const char *type);
+/* Does this agent run such tasks? The task reader also lists those of the other services. */
+bool compute_task_is_own(const char *type);
 
 /* Finds the guest's newest task of this type. Returns false if there is none. */
 bool compute_task_newest(const struct compute_agent *compute, const char *type, uint32_t vmid,

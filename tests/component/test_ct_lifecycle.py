@@ -116,6 +116,12 @@ class Case(unittest.TestCase):
                                "/bin/sh", "-c", script], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               check=False, timeout=60)
 
+    def pct(self, *words: Any) -> str:
+        done = subprocess.run(["pct", *map(str, words), "--run-dir", node.run_dir], executable=binary("atoll"),
+                              env=node.environment, capture_output=True, text=True, check=False, timeout=120)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
     def refused(self, status: int, text: str, call: Callable[..., Any], /, *args: Any, **params: Any) -> None:
         with self.assertRaises(ApiError) as caught:
             call(*args, **params)
@@ -189,7 +195,10 @@ class Settings(Case):
     def test_the_hook_script_runs_around_start_and_stop(self) -> None:
         put_file("local/snippets/hook", f'#!/bin/sh\necho "$@" >>{node.top}/hooks\n! test -e {node.top}/veto\n'.encode(),
                  0o755)
+        self.refused(400, "hookscript", rest.post, LXC, vmid=105, ostemplate="local:vztmpl/busybox.tar.zst",
+                     hookscript="local:snippets/absent")
         self.create(105, hookscript="local:snippets/hook")
+        self.refused(400, "hookscript", rest.put, f"{LXC}/105/config", hookscript="local:snippets/absent")
         self.act(105, "start")
         self.act(105, "stop")
         self.assertEqual(read(node.top + "/hooks"), "105 pre-start\n105 post-start\n105 pre-stop\n105 post-stop\n")
@@ -235,6 +244,34 @@ class Settings(Case):
         self.act(113, "stop")
         wait_for("the client to exit", 60, lambda: not clients())
 
+    def test_the_host_runs_dhcpv6(self) -> None:
+        output("ip", "address", "add", "fd66::1/64", "dev", "vmbr0", "nodad")
+        server = subprocess.Popen(["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--interface=vmbr0",
+                                   "--leasefile-ro", "--dhcp-range=fd66::77,fd66::77"], stderr=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.terminate)
+        self.create(115, net0="name=lan115,bridge=vmbr0,ip6=dhcp,host-managed=1", start=1)
+
+        def users() -> list[str]:
+            return [row.split()[0] for row in output("ps", "-wweo", "uid=,args=").splitlines()
+                    if row.endswith("--dhcp6 lan115")]
+        wait_for("the lease", 60, lambda: "fd66::77/128" in self.inside(115, "/bin/busybox ip address").stdout)
+        self.assertEqual(set(users()), {"65534"})
+        self.act(115, "stop")
+        wait_for("the client to exit", 60, lambda: not users())
+
+    def test_a_frozen_container_is_shown_as_paused(self) -> None:
+        self.create(116, start=1)
+
+        def shown(exact: str | None) -> bool:
+            rows = [rest.get(f"{LXC}/116/status/current"), *rest.get(LXC), *rest.get("/cluster/resources", type="vm")]
+            return [(row["status"], row.get("qmpstatus")) for row in rows if row["vmid"] == 116] == [("running", exact)] * 3
+        self.pct("suspend", 116)
+        wait_for("the pause", 60, lambda: shown("paused"))
+        self.assertEqual(self.pct("status", 116), "status: paused\n")
+        self.pct("resume", 116)
+        wait_for("the end of the pause", 60, lambda: shown(None))
+
     def test_force_replaces_a_stopped_container(self) -> None:
         self.create(114, mp0="local:0.01,mp=/srv", start=1)
         again = {"vmid": 114, "ostemplate": "local:vztmpl/busybox.tar.zst", "rootfs": "other:0", "hostname": "new"}
@@ -243,7 +280,9 @@ class Settings(Case):
         self.act(114, "stop")
         self.refused(500, "nowhere", rest.post, LXC, force=1, **{**again, "rootfs": "nowhere:1"})
         self.refused(400, "would be removed", rest.post, LXC, force=1, mp0=self.config(114)["mp0"], **again)
-        self.assertEqual(len(volumes(114)), 2)
+        put_file("local/template/cache/broken.tar.zst", b"no archive")
+        self.task_fails("", rest.post(LXC, force=1, **{**again, "ostemplate": "local:vztmpl/broken.tar.zst"}))
+        self.assertEqual((self.config(114)["hostname"], len(volumes(114))), ("ct114", 2))
         self.ok(rest.post(LXC, force=1, **again))
         self.assertEqual((self.config(114)["hostname"], volumes(114)), ("new", ["other:subvol-114-disk-0.subvol"]))
 
@@ -330,12 +369,6 @@ class VolumeCase(Case):
     def snapshots(self, vmid: int) -> dict[str, Any]:
         return {row["name"]: row.get("parent") for row in rest.get(f"{LXC}/{vmid}/snapshot")}
 
-    def pct(self, *words: Any) -> str:
-        done = subprocess.run(["pct", *map(str, words), "--run-dir", node.run_dir], executable=binary("atoll"),
-                              env=node.environment, capture_output=True, text=True, check=False, timeout=120)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
-
 
 class Volumes(VolumeCase):
     def test_snapshots_of_a_running_container(self) -> None:
@@ -393,6 +426,7 @@ class Volumes(VolumeCase):
     def test_the_schedule_takes_a_snapshot_and_deletes_the_oldest(self) -> None:
         self.create(124, rootfs="local:0")
         self.ok(rest.post(f"{LXC}/124/snapshot", snapname="auto-monthly-200001"))
+        self.refused(400, "such as hourly=24", rest.put, f"{LXC}/124/config", **{"snapshot-schedule": "often"})
         rest.put(f"{LXC}/124/config", **{"snapshot-schedule": "monthly=1"})
         wait_for("the retention", 90, lambda: "auto-monthly-200001" not in self.snapshots(124) and
                  not rest.get(f"/nodes/{NODE}/tasks", source="active"), 0.5)
@@ -429,6 +463,17 @@ class Volumes(VolumeCase):
         self.pct("clone", 130, 132)
         self.destroy(130)
         self.assert_data(132, "new")
+
+    def test_a_pool_user_clones_a_template_with_a_hook_script(self) -> None:
+        put_file("local/snippets/quiet", b"#!/bin/sh\n", 0o755)
+        rest.post("/pools", poolid="team")
+        self.create(135, hookscript="local:snippets/quiet", pool="team")
+        rest.post(f"{LXC}/135/template")
+        user = client("team@pve", ("/pool/team", "PVEAdmin"), ("/storage/local", "PVEDatastoreUser"))
+        self.addCleanup(self.destroy, 136)
+        self.ok(user.post(f"{LXC}/135/clone", newid=136, pool="team"))
+        self.assertEqual(self.config(136)["hookscript"], "local:snippets/quiet")
+        self.refused(403, "Sys.Modify", user.put, f"{LXC}/136/config", hookscript="local:snippets/quiet")
 
     def test_fifty_clones_at_once(self) -> None:
         put_file("local/template/cache/tiny.tar", oci.tar_bytes({"etc/hostname": b"tiny\n"}))
@@ -584,6 +629,24 @@ class Killed(VolumeCase):
                 f"{LXC}/{owners[0]}/move_volume", volume="mp0", **{"target-vmid": owners[1]})):
             owners.reverse()
             self.assertEqual([("mp0" in self.config(vmid), len(volumes(vmid))) for vmid in owners], [(True, 2), (False, 1)])
+
+    def test_a_resize_is_completed(self) -> None:
+        self.create(180, mp0="local:0.015625,mp=/srv")
+        points = ["ct-resize-image-grown", "ct-resize-locked", "ct-resize-grown"]
+        for count, point in enumerate(self.kill(points, lambda: rest.put(f"{LXC}/180/resize", disk="mp0", size="+8M")), 1):
+            mib = 16 + 8 * count
+            header = dict(row.split(":", 1) for row in output(
+                "dumpe2fs", "-h", f"{node.top}/local/images/180/vm-180-disk-1.raw").splitlines() if ":" in row)
+            self.assertIn(f"size={mib}M", self.config(180)["mp0"], point)
+            self.assertEqual(int(header["Block count"]) * int(header["Block size"]), mib << 20, point)
+
+    def test_a_replacement_leaves_one_whole_container(self) -> None:
+        self.create(181)
+        expected = {"ct-create-unpacked": ("ct181", "local:vm-181-disk-0.raw"),
+                    "ct-restore-committed": ("new", "other:vm-181-disk-0.raw")}
+        for point in self.kill(list(expected), lambda: rest.post(
+                LXC, vmid=181, force=1, ostemplate="local:vztmpl/busybox.tar.zst", rootfs="other:0.02", hostname="new")):
+            self.assertEqual((self.config(181)["hostname"], *volumes(181)), expected[point])
 
     def test_a_lock_that_outlives_the_repair_needs_one_command(self) -> None:
         self.create_filled(169)

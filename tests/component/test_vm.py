@@ -21,7 +21,8 @@ GUEST = guests.DISK
 CASES = os.path.join(TOP, "tests", "scenario", "compute", "domxml")
 DISK = "local:0,import-from=local:import/guest.qcow2"
 # Cases that need hardware or an emulator which this machine may lack. libvirt must accept all others.
-NEEDS_HARDWARE = {"amd_sev": "SEV", "numa_nodes": "NUMA node 1 is unavailable", "vga_virtio_gl": "/dev/dri",
+NEEDS_HARDWARE = {"amd_sev": "SEV", "amd_sev_snp": "sev-snp",
+                  "numa_nodes": "NUMA node 1 is unavailable", "vga_virtio_gl": "/dev/dri",
                   "aarch64": "/usr/bin/qemu-system-aarch64: No such file"}
 
 

@@ -2,12 +2,15 @@
 """The guest agent, devices, mappings, hotplug and cloud-init of virtual machines, through REST and with a real QEMU."""
 import base64
 import concurrent.futures
+import json
 import os
+import subprocess
 import unittest
 from typing import Any
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
+from support.paths import binary
 from support.rest import ApiError, Rest, TaskError
 from support.wait import wait_for_api
 
@@ -138,6 +141,33 @@ class Devices(unittest.TestCase):
                          bytes(600000))
         self.refused(500, "No such file", self.rest.get, read, file="/missing")
         self.refused(403, "VM.GuestAgent.FileRead", self.user("auditor", ("/vms", "PVEAuditor")).get, read, file=name)
+
+    def test_qm_guest_exec_waits_for_the_result(self) -> None:
+        def qm(*words: str, text: str = "") -> dict[str, Any]:
+            done = subprocess.run(["qm", "guest", words[0], str(GUEST), "--run-dir", self.env.node.run_dir, *words[1:]],
+                                  executable=binary("atoll"), input=text, capture_output=True, text=True, timeout=120,
+                                  check=False)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return dict(json.loads(done.stdout))
+        self.env.wait_for_agent(GUEST)
+        result = qm("exec", "--timeout", "0", "--pass-stdin", "1", "--", "/bin/sh", "-c", "sleep 1; cat; exit 3", text="in")
+        pid = result.pop("pid")
+        self.assertLessEqual({"exited": 1, "exitcode": 3, "out-data": "in"}.items(), result.items())
+        self.assertEqual(qm("exec-status", "--pid", str(pid), "--output-format", "json"), result)
+        for option in (("--synchronous", "0"), ("--timeout", "1")):
+            self.assertEqual(list(qm("exec", *option, "--", "/bin/sleep", "1000")), ["pid"])
+        self.refused(500, "pid", self.rest.get, self.agent("exec-status"), pid=99999)
+
+    def test_an_agent_on_a_serial_port(self) -> None:
+        self.env.wait_for_agent(GUEST, 300)  # one boot at a time
+        self.env.make_vm(112, agent="1,type=isa", serial0="socket")
+        self.addCleanup(self.stop_if_present, 112)
+        self.env.wait_for_agent(112, 300)
+        self.assertNotIn("virtserialport", self.monitor(112, "info qtree"))
+        info = wait_for_api("an answer", 60, lambda: self.rest.get(self.url(112, "agent", "get-osinfo")))
+        self.assertEqual(info["result"]["id"], "atoll-busybox")
+        wait_for_api("the shutdown command", 60, lambda: self.rest.post(self.url(112, "agent", "shutdown")))
+        wait_for_api("the VM to stop", 120, lambda: self.rest.get(self.url(112, "status", "current"))["status"] == "stopped")
 
     def test_a_hung_qemu_does_not_affect_other_guests(self) -> None:
         self.create(110, agent=1)
@@ -315,6 +345,10 @@ class Devices(unittest.TestCase):
         self.start_fails(140, "usb0: this node has no USB device 1234:5678", usb0="host=0x1234:0x5678")
         self.start_fails(140, "hugepages: the VM needs", hugepages="1024", memory=1024 * 1024)
 
+    def test_encrypted_memory_needs_the_hardware(self) -> None:
+        self.create(141, bios="ovmf", machine="q35", kvm=0)
+        self.start_fails(141, "amd-sev: .*(does not support SEV|ovmf-amdsev)", **{"amd-sev": "snp"})
+
     def test_privileges_decide(self) -> None:
         self.create(150)
         self.rest.post("/cluster/mapping/usb", id="mine", map=f"node={self.env.name},id=046d:c52b")
@@ -371,6 +405,8 @@ class Devices(unittest.TestCase):
         self.assertEqual(calls()[7:], ["pre-start", "post-start", "pre-stop", "post-stop"])
         self.start_fails(160, "pre-start.*not today",
                          hookscript=self.write_snippet("veto", "#!/bin/sh\necho not today >&2; exit 1\n", executable=1))
+        self.refused(400, "hookscript", self.rest.put, self.url(160), hookscript="local:snippets/absent")
+        self.refused(400, "hookscript", self.rest.post, self.env.path("qemu"), vmid=161, hookscript="local:snippets/absent")
         self.start_fails(160, "not executable", hookscript=self.write_snippet("plain", "#!/bin/sh\n"))
 
     # --- hotplug and cloud-init ---
@@ -412,6 +448,11 @@ class Devices(unittest.TestCase):
         self.rest.put(self.url(GUEST), ciuser="second")
         wait_for_api("the new user on the drive", 60, lambda: "second" in on_drive("user-data"))
         self.assertEqual(self.rest.get(url + "/dump", type="meta"), on_drive("meta-data"))
+        self.rest.put(self.url(GUEST), citype="opennebula", ciuser="it's $(me)", ipconfig0="ip=dhcp")
+        context = wait_for_api("the context on the drive", 60, lambda: on_drive("context.sh"))
+        self.assertIn(self.rest.get(url + "/dump", type="network"), context)
+        self.assertEqual(self.shell(context + 'echo "$USERNAME $ETH0_METHOD"; echo "$USER_DATA" | base64 -d | head -n 1'),
+                         "it's $(me) dhcp\n#cloud-config\n")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Snapshots, hibernation, clones, templates and disk moves of VMs, with a real libvirtd and TCG."""
 import glob
+import json
 import os
 import shutil
 import subprocess
@@ -208,6 +209,35 @@ class Volumes(unittest.TestCase):
         self.each_point("handover", "locked renamed worked settled freed", "renamed", handover)
         self.post(7330, "/snapshot", snapname="kept")
         self.each_point("rollback", "locked worked disk settled freed", "disk", rollback)
+
+    def kill_resize(self, vmid: int, disk: str, point: str) -> None:
+        def size() -> int:
+            return json.loads(subprocess.check_output(
+                ["qemu-img", "info", "-U", "--output=json", self.path(vmid, disk)]))["virtual-size"]
+        wanted = size() + (1 << 20)
+        self.kill_at(point, "set", vmid, "/resize", disk=disk, size="+1M")
+        self.assertEqual(size(), wanted, point)
+        self.assertIn(f"size={wanted >> 20}M", self.config(vmid)[disk], point)
+
+    def test_a_killed_resize_or_change_is_settled(self) -> None:
+        self.create(7350, scsi0="local:0.015625,format=qcow2")
+        self.each_point("resize", "noted grown", "noted grown", lambda point: self.kill_resize(7350, "scsi0", point))
+        source = self.config(7350)["scsi0"].split(",")[0]
+        for point, disk in (("vm-volume-created", "other:0.01"), ("vm-config-plugged", "other:0.01"),
+                            ("vm-volume-importing", f"other:0,import-from={source}")):
+            self.kill_at(point, "create", 7350, "/config", scsi1=disk)
+            self.assertEqual(("scsi1" in self.config(7350), self.files(7350)), (False, ["local:vm-7350-disk-0.qcow2"]), point)
+        self.kill_at("vm-config-written", "create", 7350, "/config", delete="scsi0", force=1)
+        self.assertEqual(("scsi0" in self.config(7350), self.files(7350)), (False, []))
+
+    def test_a_killed_resize_or_hotplug_of_a_running_guest_is_settled(self) -> None:
+        self.create(7351, scsi0="local:0.015625,format=qcow2", freeze=1)
+        self.post(7351, "/status/start")
+        self.addCleanup(self.post, 7351, "/status/stop")
+        self.each_point("resize", "noted grown", "noted grown", lambda point: self.kill_resize(7351, "scsi0", point))
+        self.kill_at("vm-config-plugged", "create", 7351, "/config", virtio1="other:0.01")
+        self.assertRegex(self.config(7351)["unused0"], "^other:7351/")
+        self.assertEqual(len(self.files(7351)), 2)
 
     def test_a_running_guest(self) -> None:
         os.makedirs(os.path.join(self.node.state, "local", "import"), exist_ok=True)

@@ -2,9 +2,10 @@
 #include "core/cli_aliases.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
-enum { WORDS_MAX = 12 };
+enum { WORDS_MAX = 12, EXEC_TIMEOUT_S = 30 };
 
 #define EXEC                                                                                                 \
     "running programs in a container is not implemented; connect over the network, for example with ssh"
@@ -49,7 +50,7 @@ static const struct alias {
     {"qm", "agent", "qemu agent", "vmid command", 0},
     {"qm", "guest cmd", "qemu agent", "vmid command", 0},
     {"qm", "guest exec-status", "qemu agent-exec-status", "vmid pid", 0},
-    {"qm", "guest exec", "qemu agent-exec", "vmid command", 0},
+    {"qm", "guest exec", "qemu agent-exec", "vmid command", CLI_FORM_EXEC},
     {"qm", "guest passwd", "qemu agent-set-user-password", "vmid username", 0},
     {"qm", "monitor", "qemu monitor", "vmid command", 0},
     {"qm", "cloudinit dump", "qemu cloudinit-dump", "vmid type", 0},
@@ -355,6 +356,61 @@ static enum atl_code join_import(struct cli_aliases *words, struct atl_arena *ar
     return ATL_OK;
 }
 
+/* Reads an option of `qm guest exec`, as "--timeout 5" or "--timeout=5". Sets the number of words used. */
+static enum atl_code read_exec_option(const char *word, const char *next, struct cli_exec_options *exec,
+                                      int *ret_used, struct atl_error *err)
+{
+    enum { SYNCHRONOUS, PASS_STDIN, TIMEOUT, OPTIONS };
+    static const char *const names[OPTIONS] = {"--synchronous", "--pass-stdin", "--timeout"};
+    const size_t length = strcspn(word, "=");
+    size_t option = 0;
+    while (option < OPTIONS && (strlen(names[option]) != length || strncmp(word, names[option], length) != 0))
+        option++;
+    *ret_used = 0;
+    if (option == OPTIONS)
+        return ATL_OK;
+    const bool takes_next = word[length] == '\0' && next != NULL && !is_option(next);
+    const char *value = option == TIMEOUT ? "" : "1";
+    if (takes_next || word[length] == '=')
+        value = takes_next ? next : word + length + 1;
+    const size_t digits = strspn(value, option == TIMEOUT ? "0123456789" : "01");
+    if (digits == 0 || digits > (option == TIMEOUT ? 9 : 1) || value[digits] != '\0')
+        return atl_fail(err, ATL_E_INVALID, names[option] + 2, "%s needs %s, got '%s'", names[option],
+                        option == TIMEOUT ? "a number of seconds" : "0 or 1", value);
+    if (option == TIMEOUT)
+        exec->timeout_s = (uint32_t)strtoul(value, NULL, 10);
+    else if (option == PASS_STDIN)
+        exec->passes_stdin = value[0] == '1';
+    else
+        exec->waits = value[0] == '1';
+    *ret_used = 1 + takes_next;
+    return ATL_OK;
+}
+
+/* Removes the options that cli_exec.c handles. The words of the guest's program follow "--command". */
+static enum atl_code split_exec(struct cli_aliases *words, struct atl_arena *arena, struct atl_error *err)
+{
+    const char **kept = atl_arena_array(arena, const char *, (size_t)words->argc + 1);
+    int count = 0;
+    words->exec = (struct cli_exec_options){.waits = true, .timeout_s = EXEC_TIMEOUT_S};
+    for (int i = 0; i < words->argc;) {
+        const char *word = words->argv[i];
+        const char *next = i + 1 < words->argc ? words->argv[i + 1] : NULL;
+        int used = 0;
+        enum atl_code code = read_exec_option(word, next, &words->exec, &used, err);
+        if (code != ATL_OK)
+            return code;
+        i += used;
+        if (used == 0)
+            kept[count++] = words->argv[i++];
+        if (next != NULL && strcmp(word, "--command") == 0)
+            kept[count++] = words->argv[i++];
+    }
+    words->argv = kept;
+    words->argc = count;
+    return ATL_OK;
+}
+
 /* Returns true if an earlier entry translates to the same command. */
 static bool is_synonym(const struct alias *alias)
 {
@@ -405,6 +461,8 @@ enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct at
     if (best->translation == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "%s %s: %s", program, best->command, best->names);
     translate_command(best, argc, argv, arena, ret_aliases);
+    if (best->form == CLI_FORM_EXEC)
+        return split_exec(ret_aliases, arena, err);
     return best->form == CLI_FORM_IMPORT ? join_import(ret_aliases, arena, err) : ATL_OK;
 }
 

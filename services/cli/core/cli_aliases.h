@@ -2,6 +2,7 @@
 #ifndef CLI_CORE_CLI_ALIASES_H
 #define CLI_CORE_CLI_ALIASES_H
 
+#include "core/cli_core.h"
 #include "core/cli_forms.h"
 #include "pure/arena.h"
 #include "pure/buf.h"
@@ -16,6 +17,7 @@ struct cli_aliases {
     const char *help;   /* the program to print help for, or NULL */
     bool is_link;       /* called through a link such as qm */
     enum cli_form form; /* output format of that program, also in a pipe */
+    struct cli_exec_options exec;
 };
 
 /*

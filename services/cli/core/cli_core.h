@@ -63,6 +63,13 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena,
 
 enum cli_output { CLI_OUTPUT_AUTO, CLI_OUTPUT_TABLE, CLI_OUTPUT_JSON, CLI_OUTPUT_JSON_PRETTY };
 
+/* The options of `qm guest exec` that are no parameters of the method. */
+struct cli_exec_options {
+    bool waits;
+    bool passes_stdin;
+    uint32_t timeout_s; /* 0: no limit */
+};
+
 struct cli_args {
     /* global options */
     const char *host; /* https://HOST:8006, or NULL: local */
@@ -73,6 +80,7 @@ struct cli_args {
     const char *node;
     enum cli_output output;
     bool is_link; /* called through a link such as qm, which accepts secrets as arguments */
+    struct cli_exec_options exec;
     bool no_follow;
     bool help;
     bool version;

@@ -22,6 +22,7 @@ enum cli_form {
     CLI_FORM_PENDING,   /* "cur memory: 1024", "new memory: 2048", "del net1: ..." */
     CLI_FORM_PATH,      /* only the path */
     CLI_FORM_IMPORT,    /* cli_import.c runs several calls and prints the result */
+    CLI_FORM_EXEC,      /* cli_exec.c waits for the program and prints the result */
 };
 
 /* Appends the JSON text of an answer's data in that form. A list that is wider than the terminal

@@ -92,6 +92,9 @@ static void guest_storage_and_user_commands_are_translated(void **state)
     assert_string_equal(singular, "access update-acl --path / --groups ops --roles R");
     char *exec ATL_FREE_AT_EXIT = TRANSLATED("qm", "guest", "exec", "100", "--", "ls", "-l");
     assert_string_equal(exec, "qemu agent-exec --vmid 100 --command ls --command -l");
+    char *timed ATL_FREE_AT_EXIT = TRANSLATED("qm", "guest", "exec", "100", "-timeout", "5", "--pass-stdin",
+                                              "--synchronous=0", "--", "a", "--timeout", "x");
+    assert_string_equal(timed, "qemu agent-exec --vmid 100 --command a --command --timeout --command x");
 }
 
 static void a_link_accepts_a_password_as_an_argument(void **state)

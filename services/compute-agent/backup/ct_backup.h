@@ -16,10 +16,6 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
                                 const Atoll__Backup__V1__BackupPlace *place, compute_ct_contents_fn *fn,
                                 void *user);
 
-/* Checks that a restore may replace a container. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid,
-                                                      bool running, struct atl_error *err);
-
 /* --- for workers --- */
 
 atl_task_fn compute_ct_task_backup;  /* "vzbackup" */

@@ -9,6 +9,7 @@
 #include "backup/ct_backup.h"
 #include "core/ct/backup.h"
 #include "core/ct/effect.h"
+#include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
 #include "guest/create.h"

@@ -1,7 +1,8 @@
 /*
  * Restores a container into new volumes. The container's file changes only when they are complete. For an
  * existing container, the journal's step "undo-copy" then removes the volumes that the file does not name:
- * the new ones after a failure, and the old ones after a success.
+ * the new ones after a failure, and the old ones after a success. A creation with `force` replaces a
+ * container in the same way.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -137,18 +138,6 @@ enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_
 
 /* --- over an existing container --- */
 
-enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid, bool running,
-                                       struct atl_error *err)
-{
-    if (running)
-        return atl_fail(err, ATL_E_STATE, "force", "CT %" PRIu32 " is running; stop it before the restore",
-                        vmid);
-    if (doc->now->config->protection)
-        return atl_fail(err, ATL_E_STATE, "force", "can't overwrite CT %" PRIu32 " - protection mode enabled",
-                        vmid);
-    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
-}
-
 /* The step keeps the volumes that had the container's id, but did not belong to its configuration. */
 static const char *build_journal(struct compute_ct_task *worker)
 {
@@ -191,9 +180,10 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec
     char *journal = atl_arena_strdup(&worker.arena, build_journal(&worker));
     code = compute_ct_journal_write(&worker, "disk", journal, err);
     const Atoll__Lxc__V1__Config *old = worker.doc.now->config;
+    const bool restores = worker.spec->create->restore;
     if (code == ATL_OK)
-        code = fill_volumes(&worker, err);
-    if (code == ATL_OK)
+        code = restores ? fill_volumes(&worker, err) : compute_ct_fill_from_template(&worker, err);
+    if (code == ATL_OK && restores)
         code = keep_unsaved(&worker, old, err);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker.doc, "disk");

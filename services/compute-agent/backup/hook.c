@@ -61,15 +61,6 @@ static bool is_hook_variable(const char *entry)
     return false;
 }
 
-static void log_output(struct atl_task *task, const struct atl_buf *output)
-{
-    for (const char *at = output->data; at != NULL && *at != '\0';) {
-        size_t length = strcspn(at, "\n");
-        atl_task_log(task, "%.*s", (int)length, at);
-        at += length + (at[length] == '\n');
-    }
-}
-
 static enum atl_code run_script(struct atl_task *task, const Atoll__Backup__V1__HookRequest *request,
                                 struct atl_error *err)
 {
@@ -92,8 +83,8 @@ static enum atl_code run_script(struct atl_task *task, const Atoll__Backup__V1__
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     code = atl_process_run(&options, &output, &errors, err);
-    log_output(task, &output);
-    log_output(task, &errors);
+    compute_log_output(task, "", &output);
+    compute_log_output(task, "", &errors);
     return code;
 }
 

@@ -327,6 +327,8 @@ static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *mod
         return row;
     struct compute_ct_usage use;
     compute_ct_sample_usage(module, guest, info->nets, &use);
+    if (use.frozen)
+        pb_store_guest_status_set_qmpstatus(row, "paused");
     pb_store_guest_status_set_cpu(row, cores > 0 ? guest->cpu_cores / cores : 0);
     pb_store_guest_status_set_mem(row, use.memory_bytes);
     pb_store_guest_status_set_disk(row, use.disk_bytes);

@@ -84,10 +84,6 @@ Atoll__Lxc__V1__TaskSpec *compute_ct_task_spec_new(const struct compute_ct_modul
 void compute_ct_start_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
                            const Atoll__Lxc__V1__TaskSpec *spec);
 
-/* Runs a task without parameters, and calls `then` if it succeeds. Otherwise the request fails. */
-void compute_ct_run_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
-                         uint32_t vmid, void (*then)(void *user), void *user);
-
 /* Adds a warning to the answer for each setting that has no effect. config may be NULL. */
 void compute_ct_warn(struct atl_request *request, const Atoll__Lxc__V1__Config *config);
 

@@ -42,11 +42,13 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
     compute_guest_create(&options, &text);
 }
 
-/* The caller needs the privileges that creating a container with the clone's settings would need. */
+/* The caller needs the privileges that creating a container with the clone's settings would need. The
+ * hook script is an exception, as for VMs: an administrator chose it, and the caller cannot change it. */
 static enum atl_code check_permissions(struct clone_op *op, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
-    const Atoll__Lxc__V1__Config *config = op->clone.now->config;
+    Atoll__Lxc__V1__Config *config = op->clone.now->config;
+    config->hookscript = NULL;
     for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, arena); slot->name != NULL;
          slot++)
         *slot->volume = atl_arena_format(

@@ -8,10 +8,12 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/effect.h"
+#include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "guest/hook.h"
 #include "io/random.h"
 #include "pure/ssh_keys.h"
 #include "pure/tags.h"
@@ -29,7 +31,7 @@ struct create_op { /* lives in the request's arena */
     char *template_path;
     const char *stores[STORES_MAX];
     size_t store_count;
-    bool destroys; /* `force`: the old container goes when all checks have passed */
+    bool replaces; /* `force` names an existing container */
 };
 
 static const char *const audit_store[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -41,6 +43,26 @@ static void fail_request(struct create_op *create_op)
 
 /* --- the task --- */
 
+static Atoll__Lxc__V1__TaskSpec *build_spec(struct create_op *create_op)
+{
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(create_op->module, create_op->create.vmid,
+                                                              atl_request_arena(create_op->request));
+    spec->create = &create_op->create;
+    spec->template_path = create_op->template_path;
+    spec->keep = create_op->keep;
+    spec->n_keep = create_op->keep_count;
+    return spec;
+}
+
+/* As in a restore, the old container stays until the new one is complete. */
+static void start_replacement(struct create_op *create_op)
+{
+    if (create_op->create.pool != NULL)
+        atl_request_warn(create_op->request, "pool: an existing container stays in its pool");
+    compute_ct_warn(create_op->request, create_op->create.config);
+    compute_ct_start_task(create_op->module, create_op->request, "vzrestore", build_spec(create_op));
+}
+
 /* The reservation contains only the lock and the host name, which lists show. */
 static void reserve_and_start(struct create_op *create_op)
 {
@@ -51,12 +73,7 @@ static void reserve_and_start(struct create_op *create_op)
     doc.now->config->hostname = create_op->create.config->hostname;
     compute_ct_doc_set_lock(&doc, "create");
     compute_ct_doc_write(&doc, &text);
-    Atoll__Lxc__V1__TaskSpec *spec =
-        compute_ct_task_spec_new(create_op->module, create_op->create.vmid, arena);
-    spec->create = &create_op->create;
-    spec->template_path = create_op->template_path;
-    spec->keep = create_op->keep;
-    spec->n_keep = create_op->keep_count;
+    Atoll__Lxc__V1__TaskSpec *spec = build_spec(create_op);
     const struct compute_guest_create_options options = {
         .compute = create_op->module->compute,
         .request = create_op->request,
@@ -71,24 +88,14 @@ static void reserve_and_start(struct create_op *create_op)
 
 /* --- checks by the storage-agent --- */
 
-static void query_storages(struct create_op *create_op);
-
-static void on_destroyed(void *user)
-{
-    struct create_op *create_op = user;
-    create_op->destroys = false;
-    query_storages(create_op); /* lists the volumes that are left */
-}
-
 static void finish_call(struct create_op *create_op)
 {
     if (--create_op->waiting > 0)
         return;
     if (create_op->error.code != ATL_OK)
         fail_request(create_op);
-    else if (create_op->destroys)
-        compute_ct_run_task(create_op->module, create_op->request, "vzdestroy", create_op->create.vmid,
-                            on_destroyed, create_op);
+    else if (create_op->replaces)
+        start_replacement(create_op);
     else
         reserve_and_start(create_op);
 }
@@ -173,8 +180,9 @@ static void query_storage(struct create_op *create_op, const char *field, const 
                        &options, on_storage_reply, check);
 }
 
-static void query_storages(struct create_op *create_op)
+static void query_storages(void *user)
 {
+    struct create_op *create_op = user;
     struct atl_arena *arena = atl_request_arena(create_op->request);
     const Atoll__Lxc__V1__Config *config = create_op->create.config;
     const struct atl_call_options options = {.deadline = atl_request_remaining(create_op->request)};
@@ -236,7 +244,6 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
     return ATL_OK;
 }
 
-/* The destroy task refuses a container that runs, or is locked or protected. */
 static enum atl_code check_overwrite(struct create_op *create_op, struct atl_error *err)
 {
     static const char *const allocate[] = {"VM.Allocate", NULL};
@@ -244,6 +251,7 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
     const Atoll__Lxc__V1__Config *config = create_op->create.config;
     uint32_t vmid = create_op->create.vmid;
     bool is_managed = false;
+    struct compute_ct_doc doc;
     for (size_t i = 0; config != NULL && i < config->n_mp; i++) {
         const char *volume = config->mp[i]->value->volume;
         if (compute_ct_volume_kind(volume) == COMPUTE_CT_VOLUME_EXISTING &&
@@ -251,12 +259,18 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
             return atl_fail(err, ATL_E_INVALID, "force", "'%s' would be removed with the old container",
                             volume);
     }
-    create_op->destroys = true;
+    create_op->replaces = true;
     enum atl_code code = atl_authorizer_require(
         compute->authorizer, atl_request_principal(create_op->request),
         atl_arena_format(atl_request_arena(create_op->request), "/vms/%" PRIu32, vmid), allocate, err);
-    return code == ATL_OK ? compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err)
-                          : code;
+    if (code == ATL_OK)
+        code = compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err);
+    if (code == ATL_OK)
+        code = compute_ct_load_doc(create_op->module, vmid, atl_request_arena(create_op->request), &doc, err);
+    if (code != ATL_OK)
+        return code;
+    return compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(create_op->module, vmid) != NULL,
+                                    err);
 }
 
 static enum atl_code check_id_free(struct create_op *create_op, struct atl_error *err)
@@ -349,7 +363,8 @@ void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *
     if (code == ATL_OK)
         code = check_request(create_op, &create_op->error);
     if (code == ATL_OK)
-        query_storages(create_op);
+        compute_guest_check_hookscript(create_op->module->compute, request, NULL,
+                                       create_op->create.config->hookscript, query_storages, create_op);
     else
         fail_request(create_op);
 }

@@ -54,6 +54,8 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
         return row;
     struct compute_ct_usage use;
     compute_ct_sample_usage(module, guest, info->nets, &use);
+    if (use.frozen)
+        pb_lxc_get_status_reply_set_qmpstatus(row, "paused");
     row->has_init_pid = guest->run.init > 0;
     row->init_pid = guest->run.init;
     if (row->has_init_pid)
@@ -127,6 +129,7 @@ static Atoll__Lxc__V1__Summary *build_summary(const Atoll__Lxc__V1__GetStatusRep
 #undef COPY_FIELD
     entry->type = row->type;
     entry->status = row->status;
+    entry->qmpstatus = row->qmpstatus;
     entry->name = row->name;
     entry->tags = row->tags;
     entry->lock = row->lock;

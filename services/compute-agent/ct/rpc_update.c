@@ -14,6 +14,7 @@
 #include "ct/ct.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/hook.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "node/push.h"
@@ -371,6 +372,11 @@ static enum atl_code check_rootfs(struct update_op *update_op)
     return ATL_OK;
 }
 
+static void on_hookscript_found(void *user)
+{
+    next_volume(user);
+}
+
 void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct compute_ct_module *module = user;
@@ -399,7 +405,8 @@ void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMe
     if (code == ATL_OK)
         code = change_doc(update_op); /* validates before any volume is created */
     if (code == ATL_OK)
-        next_volume(update_op);
+        compute_guest_check_hookscript(module->compute, request, update_op->before.now->config->hookscript,
+                                       set != NULL ? set->hookscript : NULL, on_hookscript_found, update_op);
     else
         free_volumes_and_fail(update_op);
 }

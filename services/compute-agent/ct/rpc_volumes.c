@@ -15,7 +15,7 @@ static const struct operation {
     const char *lock; /* NULL: the container may start afterwards with the settings from before */
 } operations[] = {
     {"vzsnapshot", NULL},    {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"}, {"vztemplate", "disk"},
-    {"move_volume", "disk"}, {"vzbackup", NULL},      {"vzrestore", "disk"},
+    {"move_volume", "disk"}, {"vzbackup", NULL},      {"vzrestore", "disk"},      {"vzresize", NULL},
 };
 
 static const struct operation *find_operation(const char *type)
@@ -46,32 +46,18 @@ struct compute_ct_wait {
     struct compute_ct_wait *next;
     struct atl_request *request;
     char upid[ATL_UPID_MAX];
-    void (*then)(void *user);
-    void *user;
 };
 
-static void reply_nothing(void *request)
-{
-    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    atl_request_reply(request, &reply.base);
-}
-
-void compute_ct_run_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
-                         uint32_t vmid, void (*then)(void *user), void *user)
+/* The method has no task id in its answer, so the request waits for the task. */
+static void run_template_task(struct compute_ct_module *module, struct atl_request *request, uint32_t vmid)
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_error error = {0};
     ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
-    *wait = (struct compute_ct_wait){.next = module->waits, .request = request, .then = then, .user = user};
-    uint8_t id[ATL_REQUEST_ID_SIZE];
-    memcpy(id, atl_request_id(request), sizeof id);
-    id[0] ^= 1; /* `then` may start another task under the request's own id */
-    const struct atl_task_start start = {.type = type,
-                                         .id = atl_arena_format(arena, "%" PRIu32, vmid),
-                                         .user = atl_task_owner(request),
-                                         .spec = &compute_ct_task_spec_new(module, vmid, arena)->base,
-                                         .request_id = id};
-    if (atl_task_start(module->compute->tasks, &start, wait->upid, &error) == ATL_OK)
+    *wait = (struct compute_ct_wait){.next = module->waits, .request = request};
+    if (compute_task_begin(module->compute, request, "vztemplate", atl_arena_format(arena, "%" PRIu32, vmid),
+                           &compute_ct_task_spec_new(module, vmid, arena)->base, wait->upid,
+                           &error) == ATL_OK)
         module->waits = ATL_STEAL(wait);
     else
         atl_request_fail(request, &error, NULL);
@@ -89,7 +75,7 @@ static void rpc_template(struct atl_request *request, const ProtobufCMessage *in
         compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else
-        compute_ct_run_task(module, request, "vztemplate", in->vmid, reply_nothing, request);
+        run_template_task(module, request, in->vmid);
 }
 
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)
@@ -103,7 +89,8 @@ static void answer_waiting_request(struct compute_ct_module *module, const struc
     *link = wait->next;
     struct atl_error error = {0};
     if (compute_task_succeeded(info)) {
-        wait->then(wait->user);
+        const Atoll__Task__V1__Nothing reply = pb_task_nothing();
+        atl_request_reply(wait->request, &reply.base);
         return;
     }
     (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", info->exit);

@@ -75,12 +75,16 @@ ATL_MUST_CHECK enum atl_code compute_ct_clone(struct compute_ct_task *worker, st
 ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
 /* Creates the volumes that worker->doc gives as STORAGE:SIZE. After a failure, some of them may exist. */
 ATL_MUST_CHECK enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
+/* Replaces worker->doc by the configuration of the create request, creates its volumes and unpacks the
+ * template. Does not write the file. After a failure, some of the volumes may exist. */
+ATL_MUST_CHECK enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker,
+                                                           struct atl_error *err);
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
 atl_task_fn compute_ct_task_remote; /* in move/ */
 
-/* In task_create.c, task_remove.c and move/task_ct.c. */
+/* In task_create.c, task_remove.c, task_resize.c and move/task_ct.c. */
 enum atl_code compute_ct_task_migrate(struct atl_task *task, const uint8_t *spec, size_t size,
                                       struct atl_error *err);
 enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,

@@ -10,6 +10,7 @@
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
 #include "ct/task.h"
+#include "guest/crash.h"
 #include "guest/ha.h"
 #include "guest/incoming.h"
 #include "io/loop.h"
@@ -216,7 +217,8 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     return code == ATL_OK ? apply_report(create_op, &report, err) : code;
 }
 
-static enum atl_code create_container(struct create_op *create_op, struct atl_error *err)
+/* Creates and fills the volumes, and puts the configuration into worker->doc. */
+static enum atl_code fill_container(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
     struct compute_ct_host_info host_info;
@@ -240,6 +242,23 @@ static enum atl_code create_container(struct create_op *create_op, struct atl_er
         code = unpack_template(create_op, err);
     if (code == ATL_OK && atl_task_stopped(worker->task))
         code = atl_fail(err, ATL_E_CANCELLED, NULL, "interrupted by signal");
+    compute_crash_at_step(worker->task, "ct-create-unpacked");
+    return code;
+}
+
+enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, struct atl_error *err)
+{
+    struct create_op create_op = {.worker = worker, .config = worker->spec->create->config};
+    compute_ct_doc_new(NULL, &worker->arena, &worker->doc);
+    enum atl_code code = fill_container(&create_op, err);
+    worker->driver->clean(&worker->host, worker->vmid);
+    return code;
+}
+
+static enum atl_code create_container(struct create_op *create_op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    enum atl_code code = fill_container(create_op, err);
     if (code != ATL_OK)
         return code;
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);

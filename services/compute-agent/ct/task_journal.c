@@ -15,6 +15,7 @@ static const struct {
     {"undo-copy", 0, compute_ct_step_undo_copy},
     {"end-backup", 2, compute_ct_step_end_backup},
     {"free", 1, compute_ct_step_free},
+    {"resize", 2, compute_ct_step_resize},
     {"give", 4, compute_ct_step_give},
 };
 

@@ -8,6 +8,8 @@
 
 static const char *const types =
     "qmsnapshot,qmdelsnapshot,qmrollback,qmsuspend,qmclone,qmtemplate,qmmove,qmbackup,qmrestore";
+/* These set no lock in the file; see compute_vm_lock_for_change(). */
+static const char *const change_types = "qmconfig,resize";
 
 bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs)
 {
@@ -78,9 +80,25 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
         atl_log(ATL_NOTICE, "clean-up", "task %s was interrupted, starting recovery", info->upid);
 }
 
+static bool is_interrupted_change(const struct atl_task_info *info)
+{
+    return is_interrupted(info) && compute_list_has(change_types, info->parts.type);
+}
+
+static void recover_change(struct compute_vm_module *qemu, const struct atl_task_info *info)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Qemu__V1__Work *spec =
+        (const void *)compute_task_spec(qemu->compute, info->upid, &atl_msg_qemu_v1_Work, &arena);
+    if (spec != NULL && spec->upid == NULL)
+        start_recovery(qemu, info, spec);
+}
+
 void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (qemu->swept && is_interrupted_change(info))
+        recover_change(qemu, info);
     const Atoll__Qemu__V1__Work *spec =
         qemu->swept && has_failed(info) ? read_spec(qemu, info, &arena) : NULL;
     if (spec == NULL)
@@ -103,6 +121,15 @@ static bool is_newest(const struct atl_task_info *infos, size_t index)
     return true;
 }
 
+/* After a later task of the guest, the notes of a change may name other volumes than they did. */
+static bool is_last_task(const struct atl_task_info *infos, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0)
+            return false;
+    return true;
+}
+
 void compute_vm_operation_sweep(struct compute_vm_module *qemu)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -111,6 +138,8 @@ void compute_vm_operation_sweep(struct compute_vm_module *qemu)
     size_t total = 0;
     atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){0}, &arena, &infos, &count, &total);
     for (size_t i = 0; i < count; i++) {
+        if (is_interrupted_change(&infos[i]) && is_last_task(infos, i))
+            recover_change(qemu, &infos[i]);
         const Atoll__Qemu__V1__Work *spec = has_failed(&infos[i]) ? read_spec(qemu, &infos[i], &arena) : NULL;
         if (spec == NULL)
             continue;

@@ -13,6 +13,7 @@
 #include "drivers/libvirt_survey.h"
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
+#include "drivers/serial_agent.h"
 
 enum { KILL_MS = 1000 };
 
@@ -274,7 +275,7 @@ static enum atl_code libvirt_start(void *self, uint32_t vmid, const char *xml, b
     return domain != NULL ? ATL_OK : libvirt_fail(err, "start failed");
 }
 
-enum power_action { DESTROY, POWER_BUTTON, AGENT_SHUTDOWN, RESET, SUSPEND, RESUME };
+enum power_action { DESTROY, POWER_BUTTON, RESET, SUSPEND, RESUME };
 
 static int resume_or_wake(virDomainPtr domain)
 {
@@ -289,8 +290,6 @@ static int control_domain(virDomainPtr domain, enum power_action action)
         return virDomainDestroyFlags(domain, VIR_DOMAIN_DESTROY_DEFAULT);
     case POWER_BUTTON:
         return virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN);
-    case AGENT_SHUTDOWN:
-        return virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_GUEST_AGENT);
     case RESET:
         return virDomainReset(domain, 0);
     case SUSPEND:
@@ -324,9 +323,33 @@ static enum atl_code libvirt_abandon(void *self, uint32_t vmid, struct atl_error
     return compute_kill_guest(vmid, KILL_MS) ? ATL_OK : libvirt_stop(self, vmid, err);
 }
 
+/* After a failed call of the guest agent: the socket of an agent that libvirt does not know, or NULL. */
+static const char *find_serial_agent(virDomainPtr domain, struct atl_arena *arena)
+{
+    if (virGetLastErrorCode() != VIR_ERR_ARGUMENT_UNSUPPORTED)
+        return NULL;
+    ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
+    return xml != NULL ? compute_domain_agent_socket(xml, arena) : NULL;
+}
+
 static enum atl_code libvirt_shutdown(void *self, uint32_t vmid, bool agent, struct atl_error *err)
 {
-    return control_guest(self, vmid, agent ? AGENT_SHUTDOWN : POWER_BUTTON, "shutdown failed", err);
+    if (!agent)
+        return control_guest(self, vmid, POWER_BUTTON, "shutdown failed", err);
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_FREE_AT_EXIT char *answer = NULL;
+    struct atl_error error = {0};
+    enum atl_code code = find_domain(self, vmid, &domain, err);
+    if (code != ATL_OK || virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_GUEST_AGENT) == 0)
+        return code;
+    code = libvirt_fail(&error, "shutdown failed");
+    const char *path = find_serial_agent(domain, &arena);
+    if (path != NULL) /* the agent answers this command only if it fails */
+        code = compute_serial_agent_wait(path, "{\"execute\":\"guest-shutdown\"}", 2, &answer, &error);
+    if (path != NULL && (code == ATL_OK || code == ATL_E_DEADLINE))
+        return ATL_OK;
+    return atl_fail(err, code, NULL, "%s", error.text);
 }
 
 static enum atl_code libvirt_reset(void *self, uint32_t vmid, struct atl_error *err)
@@ -354,10 +377,16 @@ static enum atl_code libvirt_agent(void *self, uint32_t vmid, const char *comman
     if (code != ATL_OK)
         return code;
     char *answer = virDomainQemuAgentCommand(domain, command, timeout_s, 0);
-    if (answer == NULL)
-        return libvirt_fail(err, "guest agent");
-    *ret_answer = answer;
-    return ATL_OK;
+    if (answer != NULL) {
+        *ret_answer = answer;
+        return ATL_OK;
+    }
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_error error = {0};
+    code = libvirt_fail(&error, "guest agent");
+    const char *path = find_serial_agent(domain, &arena);
+    return path != NULL ? compute_serial_agent_wait(path, command, timeout_s, ret_answer, err)
+                        : atl_fail(err, code, NULL, "%s", error.text);
 }
 
 static enum atl_code monitor_command(void *self, uint32_t vmid, const char *command, unsigned int flags,

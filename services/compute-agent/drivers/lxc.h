@@ -167,6 +167,7 @@ struct compute_ct_usage {
     uint64_t disk_bytes; /* used on the root file system */
     uint64_t disk_total_bytes;
     uint64_t uptime_s;
+    bool frozen;
     double pressure_cpu_some;
     double pressure_cpu_full;
     double pressure_io_some;

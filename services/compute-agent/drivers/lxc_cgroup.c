@@ -167,7 +167,7 @@ void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const s
                       const uint32_t *nets, size_t net_count, struct compute_ct_usage *ret_use)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct compute_ct_usage use = {0};
+    struct compute_ct_usage use = {.frozen = compute_ct_is_frozen(host, vmid)};
     if (host->cgroup_version == 2)
         read_usage_v2(host, vmid, &arena, &use);
     else

@@ -181,6 +181,7 @@ static void fake_use(const struct compute_ct_host *host, uint32_t vmid, const st
                                          .net_out_bytes = net_count * vmid,
                                          .disk_bytes = (uint64_t)(vmid % 16) << 20,
                                          .disk_total_bytes = UINT64_C(1) << 30,
+                                         .frozen = guest.state == COMPUTE_PAUSED,
                                          .uptime_s = uptime > 0 ? (uint64_t)uptime : 0};
 }
 

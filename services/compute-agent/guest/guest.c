@@ -33,9 +33,8 @@ const struct atl_task_info *compute_guest_active_tasks(const struct compute_agen
     size_t count = 0;
     atl_task_list(compute->reader, &filter, arena, &tasks, &count, &total);
     *ret_count = 0;
-    /* backup-agent's vzdump may have the guest's id, but only waits for a task of this agent. */
     for (size_t i = 0; i < count; i++)
-        if (!compute_task_is_console(tasks[i].parts.type) && strcmp(tasks[i].parts.type, "vzdump") != 0)
+        if (compute_task_is_own(tasks[i].parts.type) && !compute_task_is_console(tasks[i].parts.type))
             tasks[(*ret_count)++] = tasks[i];
     return tasks;
 }

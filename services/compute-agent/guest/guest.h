@@ -13,7 +13,7 @@ const struct atl_file *compute_guest_require_file(const struct compute_agent *co
                                                   const struct compute_guest_kind *kind, uint32_t vmid,
                                                   struct atl_error *err);
 
-/* Returns the unfinished tasks of the guest except consoles and vzdump, newest first, in the arena. */
+/* Returns this agent's unfinished tasks of the guest except consoles, newest first, in the arena. */
 const struct atl_task_info *compute_guest_active_tasks(const struct compute_agent *compute, uint32_t vmid,
                                                        struct atl_arena *arena, size_t *ret_count);
 bool compute_guest_has_active_task(const struct compute_agent *compute, uint32_t vmid);

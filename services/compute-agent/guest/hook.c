@@ -32,11 +32,59 @@ enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const
     return code;
 }
 
-static void log_output(struct atl_task *task, const struct atl_buf *output)
+struct check_op { /* in the request's arena */
+    struct atl_request *request;
+    void (*then)(void *user);
+    void *user;
+};
+
+static void refuse_hookscript(struct atl_request *request, enum atl_code code, const char *text)
+{
+    struct atl_errors *errors = atl_arena_new(atl_request_arena(request), struct atl_errors);
+    struct atl_error error = {0};
+    bool is_invalid = code == ATL_E_INVALID || code == ATL_E_ABSENT;
+    atl_errors_add(errors, "hookscript", "%s", text);
+    (void)atl_fail(&error, is_invalid ? ATL_E_INVALID : code, "hookscript", "hookscript: %s", text);
+    atl_request_fail(request, &error, is_invalid ? errors : NULL);
+}
+
+static void on_snippet(const struct atl_reply *reply, void *user)
+{
+    const struct check_op *op = user;
+    if (reply->code == ATL_OK)
+        op->then(op->user);
+    else
+        refuse_hookscript(op->request, reply->code, reply->error.text);
+}
+
+void compute_guest_check_hookscript(const struct compute_agent *compute, struct atl_request *request,
+                                    const char *present, const char *wanted, void (*then)(void *user),
+                                    void *user)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    if (wanted == NULL || (present != NULL && strcmp(present, wanted) == 0)) {
+        then(user);
+        return;
+    }
+    if (!compute_is_snippet(wanted)) {
+        refuse_hookscript(
+            request, ATL_E_INVALID,
+            atl_arena_format(arena, "'%s' is not a snippet; write STORAGE:snippets/NAME", wanted));
+        return;
+    }
+    struct check_op *op = atl_arena_new(arena, struct check_op);
+    *op = (struct check_op){.request = request, .then = then, .user = user};
+    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    pb_storage_path_request_copy_volid(&path, arena, wanted);
+    (void)atl_bus_call(compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
+                       &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_snippet, op);
+}
+
+void compute_log_output(struct atl_task *task, const char *prefix, const struct atl_buf *output)
 {
     for (const char *at = output->data; at != NULL && *at != '\0';) {
         size_t length = strcspn(at, "\n");
-        atl_task_log(task, "hookscript: %.*s", (int)length, at);
+        atl_task_log(task, "%s%.*s", prefix, (int)length, at);
         at += length + (at[length] == '\n');
     }
 }
@@ -57,8 +105,8 @@ static enum atl_code run_script(struct compute_guest_task *guest, const char *vo
     code = compute_guest_renew_lock(guest, err);
     if (code == ATL_OK)
         code = atl_process_run(&options, &output, &errors, err);
-    log_output(guest->task, &output);
-    log_output(guest->task, &errors);
+    compute_log_output(guest->task, "hookscript: ", &output);
+    compute_log_output(guest->task, "hookscript: ", &errors);
     return code == ATL_OK ? compute_guest_renew_lock(guest, err) : code;
 }
 

@@ -53,8 +53,9 @@ static bool needs_action(const struct bulk_op *op, const Atoll__Cluster__V1__Res
     const char *status = row->status != NULL ? row->status : "unknown";
     if (op->target != NULL)
         return strcmp(row->node, op->target) != 0;
+    bool resumes = row->qmpstatus != NULL && strcmp(row->type, "qemu") == 0; /* a start thaws no container */
     if (strcmp(op->spec.verb, "start") == 0)
-        return !row->template_ && (strcmp(status, "running") != 0 || row->qmpstatus != NULL);
+        return !row->template_ && (strcmp(status, "running") != 0 || resumes);
     return strcmp(status, "stopped") != 0 &&
            (strcmp(op->spec.verb, "stop") == 0 || strcmp(row->type, "qemu") == 0);
 }

@@ -6,9 +6,9 @@
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
 
-static const char *const cases[] = {"bare",           "configdrive",  "dhcp",     "hostile",
-                                    "keys",           "root",         "static",   "windows",
-                                    "windows_static", "windows_hash", "yescrypt", "manual"};
+static const char *const cases[] = {
+    "bare",    "configdrive",    "dhcp",         "hostile",  "keys",   "root",       "static",
+    "windows", "windows_static", "windows_hash", "yescrypt", "manual", "opennebula", "opennebula_windows"};
 
 static void every_case_gives_its_recorded_files(void **state)
 {

@@ -104,8 +104,10 @@ static const struct bad_case {
     {"arch: aarch64\nide2: none,media=cdrom\n", "ide2", "no IDE bus"},
     {"arch: aarch64\nmachine: q35\n", "machine", "the type virt"},
     {"net0: e1000=BC:24:11:00:00:01,host-tunnel=1\n", "net0", "requires the model virtio"},
-    {"citype: opennebula\n", "citype", "not implemented"},
-    {"agent: 1,type=isa\n", "agent", "not implemented"},
+    {"agent: 1,type=isa\narch: aarch64\n", "agent", "no ISA bus"},
+    {"agent: 1,type=isa\nserial0: socket\nserial1: socket\nserial2: socket\nserial3: socket\n", "agent",
+     "needs a free port"},
+    {"amd-sev: snp\nbios: ovmf\nefidisk0: local:1\n", "efidisk0", "keeps no EFI variables"},
     {"memory: 512\nnuma: 1\nnuma0: cpus=0,memory=100\n", "numa", "add up"},
 };
 

@@ -50,6 +50,8 @@ static void compile_to_text(const char *name, const struct compute_ct_doc *doc, 
                            plan.mounts[i].uid_map, plan.mounts[i].gid_map);
     for (size_t i = 0; i < plan.argument_count; i++)
         atl_buf_printf(out, "# argument %s\n", plan.arguments[i]);
+    for (size_t i = 0; i < plan.dhcp6_count; i++)
+        atl_buf_printf(out, "# DHCPv6 client on %s\n", plan.dhcp6[i]);
     if (strstr(plan.seccomp, "keyctl") == NULL)
         atl_buf_text(out, "# seccomp lets keyctl pass\n");
 }

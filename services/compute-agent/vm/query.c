@@ -144,6 +144,7 @@ void compute_query_begin(struct compute_vm_module *qemu, struct atl_request *req
     query->job =
         (struct compute_job){.run = run_query, .done = on_query_done, .drop = discard_query, .guest = vmid};
     query->type = type;
+    query->qemu = qemu;
     query->request = request;
     query->name = strrchr(rpc->path, '/') + 1;
     /* The thread may outlive the request. */

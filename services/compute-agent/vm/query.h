@@ -26,8 +26,9 @@ struct compute_query_type {
 struct compute_query {
     struct compute_job job; /* must be first: callbacks cast the job */
     const struct compute_query_type *type;
-    struct atl_request *request; /* NULL once it is answered; only for the loop */
-    atomic_bool abandoned;       /* nobody waits for the result */
+    struct compute_vm_module *qemu; /* only for the loop */
+    struct atl_request *request;    /* NULL once it is answered; only for the loop */
+    atomic_bool abandoned;          /* nobody waits for the result */
     struct atl_arena arena;
     const ProtobufCMessage *input; /* a copy of the request's parameters */
     const char *name;              /* the last part of the method's path */
@@ -36,6 +37,7 @@ struct compute_query {
     struct json_object *result; /* of the last agent command; NULL for JSON null */
     struct atl_buf data;
     bool truncated;
+    struct atl_error refusal; /* an error of the agent that reply() handles */
 };
 
 /* Checks the guest and starts the conversation, or fails the request. */

@@ -71,8 +71,6 @@ enum atl_code compute_vm_check_settings(const struct compute_vm_module *qemu, st
                          "autostart has no effect: set onboot=1 to start the guest with the node, or run "
                          "'atoll ha add vm:%" PRIu32 "' to restart it after a crash",
                          vmid);
-    if (set->citype != NULL && strcmp(set->citype, "opennebula") == 0)
-        atl_request_warn(request, "citype=opennebula is not implemented: the guest gets a nocloud drive");
     if (set->cipassword != NULL && strcmp(set->cipassword, ATL_SECRET_MASK) == 0)
         set->cipassword = NULL; /* a client sends back what it has read */
     if (set->cipassword == NULL || set->cipassword[0] == '\0' || compute_is_password_hash(set->cipassword))

@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "pure/codec.h"
+#include "vm/exits.h"
 #include "vm/query.h"
 
 /* --- commands without arguments --- */
@@ -156,13 +157,16 @@ static enum atl_code run_exec_status(struct compute_query *query, struct atl_err
 {
     const Atoll__Qemu__V1__AgentExecStatusRequest *in = (const void *)query->input;
     const char *arguments = atl_arena_format(&query->arena, "{\"pid\":%" PRId64 "}", in->pid);
-    return compute_query_call(query, "exec-status", arguments, COMPUTE_AGENT_TIMEOUT_S, err);
+    enum atl_code code =
+        compute_query_call(query, "exec-status", arguments, COMPUTE_AGENT_TIMEOUT_S, &query->refusal);
+    if (code == ATL_OK || code == ATL_E_IO) /* the agent may have reported this pid already */
+        return ATL_OK;
+    return atl_fail(err, code, NULL, "%s", query->refusal.text);
 }
 
-static void reply_exec_status(struct atl_request *request, const struct compute_query *query)
+static void send_exec_status(struct atl_request *request, struct json_object *value)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    struct json_object *value = query->result;
     Atoll__Qemu__V1__AgentExecStatusReply reply = pb_qemu_agent_exec_status_reply();
     pb_qemu_agent_exec_status_reply_set_exited(&reply, get_boolean(value, "exited"));
     reply.has_exitcode = get_number(value, "exitcode", &reply.exitcode);
@@ -174,6 +178,24 @@ static void reply_exec_status(struct atl_request *request, const struct compute_
     reply.has_err_truncated = reply.err_data != NULL;
     reply.err_truncated = get_boolean(value, "err-truncated");
     atl_request_reply(request, &reply.base);
+}
+
+static void reply_exec_status(struct atl_request *request, const struct compute_query *query)
+{
+    const Atoll__Qemu__V1__AgentExecStatusRequest *in = (const void *)query->input;
+    if (query->refusal.code == ATL_OK) {
+        if (get_boolean(query->result, "exited"))
+            compute_vm_exits_add(query->qemu, in->vmid, in->pid, json_object_to_json_string(query->result));
+        send_exec_status(request, query->result);
+        return;
+    }
+    const char *kept = compute_vm_exits_find(query->qemu, in->vmid, in->pid);
+    struct json_object *value = kept != NULL ? json_tokener_parse(kept) : NULL;
+    if (value != NULL)
+        send_exec_status(request, value);
+    else
+        atl_request_fail(request, &query->refusal, NULL);
+    json_object_put(value);
 }
 
 void compute_vm_agent_exec_status(struct atl_request *request, const ProtobufCMessage *input, void *user)

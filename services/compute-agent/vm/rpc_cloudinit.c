@@ -110,9 +110,9 @@ static void dump(struct atl_request *request, const ProtobufCMessage *input, voi
     compute_cloudinit_build(config, &info, arena, &drive);
     Atoll__Qemu__V1__CloudinitDumpReply reply = pb_qemu_cloudinit_dump_reply();
     pb_qemu_cloudinit_dump_reply_set_value(&reply, "");
-    for (size_t i = 0; i < drive.count; i++)
-        if (strcmp(roles[drive.files[i].role], in->type) == 0)
-            pb_qemu_cloudinit_dump_reply_set_value(&reply, drive.files[i].text);
+    for (size_t role = 0; role < COMPUTE_CLOUDINIT_FILES; role++)
+        if (drive.parts[role] != NULL && strcmp(roles[role], in->type) == 0)
+            pb_qemu_cloudinit_dump_reply_set_value(&reply, drive.parts[role]);
     atl_request_reply(request, &reply.base);
 }
 

@@ -74,6 +74,32 @@ enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_e
     return code == ATL_OK ? compute_replica_interrupt(worker, err) : code;
 }
 
+/* The tree lock of a killed worker would otherwise block the guest until it expires. */
+static void release_dead_lock(struct compute_vm_task *worker)
+{
+    const char *owner = atl_task_read_note(worker->task, worker->spec->upid, "owner", &worker->arena);
+    struct atl_treelock lock = {0};
+    compute_guest_treelock_name(worker->spec->vmid, lock.name);
+    lock.held = owner[0] != '\0' && atl_copy(lock.owner, sizeof lock.owner, owner);
+    atl_treelock_release_wait(worker->bus, &lock);
+}
+
+enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct atl_error *err)
+{
+    char digest[ATL_DIGEST_SIZE];
+    if (worker->spec->upid != NULL) {
+        atl_task_log(worker->task, "cleaning up after the interrupted task %s", worker->spec->upid);
+        release_dead_lock(worker);
+    }
+    enum atl_code code = compute_vm_lock_guest(worker, err);
+    if (code != ATL_OK || worker->spec->upid != NULL)
+        return code;
+    /* A change must also work when the node's disk is full. */
+    (void)!atl_task_write_note(worker->task, "owner", worker->guest.lock.owner, NULL);
+    atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
+    return atl_digest_check(digest, worker->spec->digest, err);
+}
+
 void compute_vm_sleep(struct compute_vm_task *worker, atl_ns time)
 {
     const struct timespec step = {.tv_sec = time / ATL_SECOND, .tv_nsec = time % ATL_SECOND};

@@ -75,8 +75,21 @@ struct compute_vm_created_volumes {
     const char **volumes;
     size_t count;
     size_t capacity;
-    bool in_use; /* the configuration or the running guest may use them: keep them */
+    bool in_use;   /* the configuration or the running guest may use them: keep them */
+    bool is_noted; /* each new volume goes into the note "loose" */
 };
+
+/*
+ * Takes the tree lock for a resize or a change of the configuration, and checks the digest. Such a task sets
+ * no lock in the file. If it is killed, the agent starts it again with its id in spec->upid; this function
+ * then takes over its tree lock. Errors: as compute_vm_lock_guest().
+ */
+ATL_MUST_CHECK enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker,
+                                                        struct atl_error *err);
+/* Writes the note "loose": the volumes that a clean-up removes unless the file names them, one per line. */
+void compute_vm_note_loose_volumes(struct compute_vm_task *worker,
+                                   const struct compute_vm_created_volumes *created, const char *const *more,
+                                   size_t more_count);
 
 /* Creates the new volumes of the configuration and replaces each STORAGE:SIZE with the volume id. */
 ATL_MUST_CHECK enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker,

@@ -31,6 +31,7 @@ static void remove_staging(struct staging *staging)
                                         "network-config",
                                         "meta-data",
                                         "vendor-data",
+                                        "context.sh",
                                         "image.iso"};
     static const char *const folders[] = {"openstack/latest", "openstack/content", "openstack", "."};
     char path[4352];

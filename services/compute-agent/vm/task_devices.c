@@ -154,6 +154,8 @@ static enum atl_code find_firmware(const Atoll__Qemu__V1__Config *config, struct
     if (!compute_uses_ovmf(config))
         return ATL_OK;
     compute_ovmf_files(config, &machine->ovmf_code, &machine->ovmf_vars);
+    if (compute_uses_snp(config)) /* check_encryption() first looks for the hardware */
+        return ATL_OK;
     if (access(machine->ovmf_code, R_OK) != 0 || access(machine->ovmf_vars, R_OK) != 0)
         return atl_fail(err, ATL_E_ABSENT, "bios", "%s on this node",
                         compute_is_arm(config) ? "arch=aarch64 needs the Debian package qemu-efi-aarch64"
@@ -222,11 +224,28 @@ static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct
                         &(const struct atl_fs_write_options){.sync = true}, err);
 }
 
-static enum atl_code check_memory(const Atoll__Qemu__V1__Config *config, struct atl_error *err)
+static enum atl_code check_encryption(const Atoll__Qemu__V1__Config *config,
+                                      const struct compute_machine *machine, struct atl_error *err)
 {
+    static const char snp_switch[] = "/sys/module/kvm_amd/parameters/sev_snp";
+    ATL_BUF_AT_EXIT struct atl_buf enabled = {0};
     if (config->amd_sev != NULL && access("/dev/sev", F_OK) != 0)
         return atl_fail(err, ATL_E_ABSENT, "amd-sev",
                         "amd-sev: this node does not support SEV; /dev/sev is missing");
+    if (!compute_uses_snp(config))
+        return ATL_OK;
+    if (atl_fs_read(snp_switch, 16, NULL, &enabled, NULL) != ATL_OK || enabled.length == 0 ||
+        enabled.data[0] != 'Y')
+        return atl_fail(err, ATL_E_ABSENT, "amd-sev",
+                        "amd-sev: this node does not support SEV-SNP; %s is not Y", snp_switch);
+    if (machine->ovmf_code == NULL || access(machine->ovmf_code, R_OK) != 0)
+        return atl_fail(err, ATL_E_ABSENT, "amd-sev",
+                        "amd-sev: type snp needs bios=ovmf and the Debian package ovmf-amdsev on this node");
+    return ATL_OK;
+}
+
+static enum atl_code check_huge_pages(const Atoll__Qemu__V1__Config *config, struct atl_error *err)
+{
     if (config->hugepages == NULL)
         return ATL_OK;
     bool large = strcmp(config->hugepages, "1024") == 0;
@@ -264,7 +283,9 @@ enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
 {
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     compute_vm_release_devices(worker); /* an earlier start may have been interrupted */
-    enum atl_code code = check_memory(config, err);
+    enum atl_code code = check_encryption(config, machine, err);
+    if (code == ATL_OK)
+        code = check_huge_pages(config, err);
     if (code == ATL_OK)
         code = fill_efi_disk(machine, err);
     for (size_t i = 0; code == ATL_OK && i < config->n_hostpci; i++)

@@ -1,4 +1,4 @@
-/* Tasks that change a VM: configuration, hotplug and disk size. */
+/* The task that changes the configuration of a VM and hotplugs its devices. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,9 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/request.h"
-#include "vm/bitmaps.h"
+#include "guest/crash.h"
+#include "guest/task_volumes.h"
+#include "pure/volid.h"
 #include "vm/task.h"
 
 /* libvirt waits 5 s for each device. A slow guest gets the rest of this time, counted for the whole change.
@@ -19,13 +21,6 @@ void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V
     const Atoll__Qemu__V1__Config *whole = compute_config_next(&worker->file, &worker->arena);
     for (const char *const *text = compute_request_ignored(set, whole, &worker->arena); *text != NULL; text++)
         atl_task_log(worker->task, "WARN: %s", *text);
-}
-
-static enum atl_code check_digest(const struct compute_vm_task *worker, struct atl_error *err)
-{
-    char digest[ATL_DIGEST_SIZE];
-    atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
-    return atl_digest_check(digest, worker->spec->digest, err);
 }
 
 /* --- the running guest --- */
@@ -367,27 +362,62 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     created->in_use = hot.done[0] != '\0';
     if (code != ATL_OK)
         return code;
+    compute_vm_note_loose_volumes(worker, created, plan.freed, plan.freed_count);
+    compute_crash_at_step(worker->task, "vm-config-plugged");
     code = compute_vm_write_config(worker, err);
     created->in_use = created->in_use || code != ATL_E_CONFLICT; /* after any other error it may be written */
     if (code != ATL_OK)
         return code;
+    compute_crash_at_step(worker->task, "vm-config-written");
     log_earlier_unplugs(&hot);
     compute_vm_log_ignored(worker, change->set);
     compute_guest_free_volumes(&worker->guest, plan.freed, plan.freed_count);
     return refusal.code == ATL_OK ? ATL_OK : atl_fail(err, refusal.code, refusal.field, "%s", refusal.text);
 }
 
+/* A volume that the running guest already has becomes an unused disk, because it may hold data. */
+static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const char *note = atl_task_read_note(worker->task, worker->spec->upid, "loose", &worker->arena);
+    char *rest = atl_arena_strdup(&worker->arena, note);
+    enum compute_state state = COMPUTE_STOPPED;
+    const char *domain = NULL;
+    bool is_changed = false;
+    if (rest[0] == '\0')
+        return ATL_OK;
+    enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
+    if (code == ATL_OK)
+        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code == ATL_OK && state != COMPUTE_STOPPED)
+        code = read_domain(worker, &domain, err);
+    for (const char *volid = strsep(&rest, "\n"); code == ATL_OK && rest != NULL;
+         volid = strsep(&rest, "\n")) {
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        if (atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
+            continue;
+        if (domain != NULL && compute_vm_volume_info(worker, volid, &info, NULL) == ATL_OK &&
+            strstr(domain, info->path) != NULL) {
+            atl_task_warn(worker->task, "the running guest has '%s'; it stays as an unused disk", volid);
+            compute_unused_add(worker->file.main->config, volid, &worker->arena);
+            is_changed = true;
+        } else {
+            compute_guest_free_volumes(&worker->guest, &volid, 1);
+        }
+    }
+    return is_changed ? compute_vm_write_config(worker, err) : code;
+}
+
 enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    struct compute_vm_created_volumes created = {0};
+    struct compute_vm_created_volumes created = {.is_noted = true};
     enum compute_state state = COMPUTE_STOPPED;
     enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
     if (code == ATL_OK)
-        code = compute_vm_lock_guest(&worker, err);
-    if (code == ATL_OK)
-        code = check_digest(&worker, err);
+        code = compute_vm_lock_for_change(&worker, err);
+    if (code == ATL_OK && worker.spec->upid != NULL)
+        return settle_volumes(&worker, err);
     if (code == ATL_OK && worker.spec->config != NULL)
         code = compute_vm_create_volumes(&worker, worker.spec->config, &created, err);
     if (code == ATL_OK)
@@ -406,95 +436,4 @@ enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec,
     if (code != ATL_OK && !created.in_use)
         compute_guest_free_volumes(&worker.guest, created.volumes, created.count);
     return code;
-}
-
-/* --- resize --- */
-
-static enum atl_code refuse_shrink(const Atoll__Qemu__V1__Work *spec, uint64_t now, struct atl_error *err)
-{
-    char current[24];
-    compute_size_format(now, current, sizeof current);
-    return atl_fail(err, ATL_E_INVALID, "size",
-                    "shrinking disks is not supported: %s has size %s, and %s is less "
-                    "(a number without K, M, G or T is bytes; a leading + adds to the size)",
-                    spec->disk, current, spec->size);
-}
-
-static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t now, uint64_t *ret_size,
-                                  struct atl_error *err)
-{
-    const char *text = worker->spec->size;
-    uint64_t size = 0;
-    enum atl_code code = compute_size_parse(text[0] == '+' ? text + 1 : text, "size", &size, err);
-    if (code != ATL_OK)
-        return code;
-    if (text[0] == '+')
-        size += now;
-    size = (size + 4095) & ~UINT64_C(4095); /* whole blocks, for O_DIRECT */
-    if (size < now)
-        return refuse_shrink(worker->spec, now, err);
-    *ret_size = size;
-    return ATL_OK;
-}
-
-static enum atl_code grow_volume(struct compute_vm_task *worker, const char *volid, uint64_t size_bytes,
-                                 struct atl_error *err)
-{
-    enum compute_state state = COMPUTE_STOPPED;
-    enum compute_bus bus = COMPUTE_IDE;
-    uint32_t index = 0;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
-        return code;
-    if (state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index)) {
-        char target[8];
-        compute_disk_target(worker->file.main->config, bus, index, target);
-        compute_vm_remove_invalid_bitmaps(worker);
-        return worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, size_bytes, err);
-    }
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = atl_arena_strdup(&worker->arena, volid);
-    request.size_bytes = size_bytes;
-    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0, &worker->arena,
-                         &output, err);
-}
-
-static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_error *err)
-{
-    Atoll__Qemu__V1__Drive *drive = compute_drive_find(worker->file.main->config, worker->spec->disk);
-    const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    uint64_t size_bytes = 0;
-    if (drive == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
-    if (compute_drive_is_cdrom(drive) || !compute_drive_has_volume(drive))
-        return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': it is a CD drive or has no volume",
-                        worker->spec->disk);
-    if (compute_drive_is_content(drive))
-        return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': the volume is not a guest disk",
-                        worker->spec->disk);
-    enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
-    if (code == ATL_OK)
-        code = desired_size(worker, info->size_bytes, &size_bytes, err);
-    if (code == ATL_OK && size_bytes > info->size_bytes)
-        code = grow_volume(worker, drive->file, size_bytes, err);
-    if (code != ATL_OK)
-        return code;
-    char text[24];
-    compute_size_format(size_bytes, text, sizeof text);
-    drive->size = atl_arena_strdup(&worker->arena, text);
-    atl_task_log(worker->task, "%s: size is now %s", worker->spec->disk, text);
-    return compute_vm_write_config(worker, err);
-}
-
-enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
-{
-    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_vm_lock_guest(&worker, err);
-    if (code == ATL_OK)
-        code = check_digest(&worker, err);
-    return code == ATL_OK ? resize_disk(&worker, err) : code;
 }

@@ -13,10 +13,24 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
+#include "guest/crash.h"
 #include "pure/volid.h"
 #include "vm/task.h"
 
 static const uint64_t cloudinit_bytes = UINT64_C(4) << 20;
+
+void compute_vm_note_loose_volumes(struct compute_vm_task *worker,
+                                   const struct compute_vm_created_volumes *created, const char *const *more,
+                                   size_t more_count)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    for (size_t i = 0; i < created->count; i++)
+        atl_buf_printf(&text, "%s\n", created->volumes[i]);
+    for (size_t i = 0; i < more_count; i++)
+        atl_buf_printf(&text, "%s\n", more[i]);
+    if (created->is_noted && text.length > 0) /* a full disk must not prevent the removal of a volume */
+        (void)!atl_task_write_note(worker->task, "loose", text.data, NULL);
+}
 
 static void add_created(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
                         const char *volid)
@@ -24,6 +38,8 @@ static void add_created(struct compute_vm_task *worker, struct compute_vm_create
     created->volumes = atl_arena_grow(&worker->arena, created->volumes, created->count, &created->capacity,
                                       sizeof *created->volumes);
     created->volumes[created->count++] = atl_arena_strdup(&worker->arena, volid);
+    compute_vm_note_loose_volumes(worker, created, NULL, 0);
+    compute_crash_at_step(worker->task, "vm-volume-created");
 }
 
 /* --- creation --- */
@@ -132,6 +148,9 @@ static enum atl_code import_volume(struct compute_vm_task *worker, const struct 
     uint64_t size_bytes = job->size_bytes;
     atl_task_log(worker->task, "%s: importing '%s' as '%s'", item->name, item->drive->import_from,
                  job->volid);
+    const char *const importing[] = {job->volid};
+    compute_vm_note_loose_volumes(worker, created, importing, ATL_COUNT(importing));
+    compute_crash_at_step(worker->task, "vm-volume-importing");
     code = wait_import(worker, item->name, job->job, &size_bytes, err);
     if (code != ATL_OK) {
         cancel_import(worker, job->job);

@@ -14,6 +14,7 @@
 #include "io/log.h"
 #include "node/figures.h"
 #include "node/push.h"
+#include "vm/exits.h"
 #include "vm/hardware/hardware.h"
 #include "vm/rpc_volumes.h"
 #include "vm/task.h"
@@ -445,6 +446,7 @@ static void module_close(void *self)
     compute_vm_unplugs_close(&qemu->unplugs);
     compute_hardware_close(&qemu->hardware);
     compute_vm_waits_free(qemu);
+    compute_vm_exits_free(qemu);
     compute_vm_receives_free(qemu);
     compute_cleanup_close(&qemu->cleanup);
     compute_guest_info_close(&qemu->infos);

@@ -35,6 +35,7 @@ struct compute_vm_module {
     const char *accel; /* "kvm", "tcg"; NULL during the boot probe */
     struct compute_vm_accel *probe;
     struct compute_vm_wait *waits;       /* requests that wait for the end of a task */
+    struct compute_vm_exit *exits;       /* results of programs in guests, newest first */
     struct compute_vm_unplugs *unplugs;  /* guests that were asked to release a device */
     struct compute_hardware *hardware;   /* mappings, CPU models and host devices */
     struct compute_cleanup *cleanup;     /* removes interrupted creations */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/hook.h"
 #include "vm/vm.h"
 
 struct lookup { /* lives in the arena of the request */
@@ -12,6 +13,7 @@ struct lookup { /* lives in the arena of the request */
     size_t count;
     const struct compute_drive *attached; /* before the change */
     size_t attached_count;
+    const char *hookscript; /* before the change */
     size_t at;
     void (*then)(void *user);
     void *user;
@@ -96,7 +98,9 @@ static void look_up_next(struct lookup *lookup)
                            on_path_reply, lookup);
         return;
     }
-    lookup->then(lookup->user);
+    compute_guest_check_hookscript(lookup->qemu->compute, lookup->request, lookup->hookscript,
+                                   lookup->set != NULL ? lookup->set->hookscript : NULL, lookup->then,
+                                   lookup->user);
 }
 
 void compute_vm_look_up_changed_volumes(struct compute_vm_module *qemu, struct atl_request *request,
@@ -107,8 +111,10 @@ void compute_vm_look_up_changed_volumes(struct compute_vm_module *qemu, struct a
     *lookup = (struct lookup){.qemu = qemu, .request = request, .set = set, .then = then, .user = user};
     if (set != NULL)
         lookup->drives = compute_drives_and_state(set, atl_request_arena(request), &lookup->count);
-    if (now != NULL)
+    if (now != NULL) {
         lookup->attached = compute_drives_and_state(now, atl_request_arena(request), &lookup->attached_count);
+        lookup->hookscript = now->hookscript;
+    }
     look_up_next(lookup);
 }
 

@@ -71,8 +71,6 @@ export const guestActions: GuestAction[] = [
     power('shutdown', 'power', runs),
     power('reboot', 'restart', runs),
     power('suspend', 'pause', runs),
-    // The API reports a frozen container as running.
-    { ...power('resume', 'play', (guest) => runs(guest) && guest.type === 'lxc'), name: 'thaw' },
     power('stop', 'stop', (guest) => runs(guest) || isPaused(guest)),
     // Consoles
     { name: 'console', icon: 'terminal', label: () => common('console'), privilege: 'VM.Console', applies: (guest) => runs(guest) || isPaused(guest), run: ([guest]) => go(`/guest/${guest.vmid}/console`) },

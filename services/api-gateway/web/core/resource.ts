@@ -57,7 +57,7 @@ export function isGuest(resource: Resource): resource is Guest {
     return resource.type === 'qemu' || resource.type === 'lxc';
 }
 
-/** The state for people. The API calls a paused VM and a template "running" and "stopped". */
+/** The state for people. The API calls a paused guest and a template "running" and "stopped". */
 export function stateOf(resource: Resource): string {
     if (resource.template) return 'template';
     const halted = ['paused', 'suspended', 'io-error'].includes(resource.qmpstatus ?? '');

@@ -31,7 +31,6 @@ export function parseUpid(upid: unknown): Task | null {
 /** Returns the action on a guest that repeats a task. Only tasks without essential parameters have one. */
 export function actionOfTask(type: string): string | undefined {
     if (type === 'qmpause' || type === 'vzsuspend') return 'suspend';
-    if (type === 'vzresume') return 'thaw';
     return /^(?:qm|vz)(start|shutdown|stop|reboot|resume)$/.exec(type)?.[1];
 }
 

@@ -64,6 +64,8 @@ struct compute_ct_plan {
     size_t argument_count;
     char **dhcp; /* interfaces for which the host runs a DHCP client */
     size_t dhcp_count;
+    char **dhcp6; /* the same for DHCPv6 */
+    size_t dhcp6_count;
     bool mknod; /* the host creates device nodes for the container */
     bool debug;
 };
@@ -76,7 +78,7 @@ struct compute_ct_plan {
  * ret_plan   lives in the arena
  *
  * Errors, with the field name: ATL_E_INVALID forbidden raw key, duplicate mount path, path outside the root
- * or duplicate interface name; ATL_E_UNIMPLEMENTED host-managed DHCPv6.
+ * or duplicate interface name.
  */
 ATL_MUST_CHECK enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config,
                                                 const struct atl_line *raw, size_t raw_count,

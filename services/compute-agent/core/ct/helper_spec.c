@@ -128,6 +128,8 @@ void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
     spec->n_device = plan->device_count;
     spec->dhcp = plan->dhcp;
     spec->n_dhcp = plan->dhcp_count;
+    spec->dhcp6 = plan->dhcp6;
+    spec->n_dhcp6 = plan->dhcp6_count;
     pb_lxc_start_spec_set_mknod(spec, plan->mknod);
     spec->argument = plan->arguments;
     spec->n_argument = plan->argument_count;

@@ -326,7 +326,7 @@ static enum atl_code adapt_to_application(struct compute_ct_doc *doc, const char
     Atoll__Lxc__V1__Config *config = doc->now->config;
     for (size_t i = 0; i < config->n_net; i++) {
         Atoll__Lxc__V1__Net *net = config->net[i]->value;
-        if (net != NULL && !net->has_host_managed && (net->ip6 == NULL || strcmp(net->ip6, "dhcp") != 0))
+        if (net != NULL && !net->has_host_managed)
             pb_lxc_net_set_host_managed(net, true);
     }
     enum atl_code code =

@@ -22,8 +22,7 @@ static enum atl_code add_addresses(struct compute_ct_build *build, uint32_t inde
         return ATL_OK;
     /* With ip6=auto, the kernel configures the interface. */
     if (managed && net->ip6 != NULL && strcmp(net->ip6, "dhcp") == 0)
-        return atl_fail(build->err, ATL_E_UNIMPLEMENTED, atl_arena_format(build->arena, "net%" PRIu32, index),
-                        "host-managed: the host has no DHCPv6 client; use ip6=auto or ip6=ADDRESS/BITS");
+        build->plan.dhcp6[build->plan.dhcp6_count++] = net->name;
     if (managed && net->ip != NULL && strcmp(net->ip, "dhcp") == 0)
         build->plan.dhcp[build->plan.dhcp_count++] = net->name;
     if (is_address(net->ip)) {
@@ -78,6 +77,7 @@ enum atl_code compute_ct_build_net(struct compute_ct_build *build)
 {
     const Atoll__Lxc__V1__Config *config = build->config;
     build->plan.dhcp = atl_arena_array(build->arena, char *, config->n_net + 1);
+    build->plan.dhcp6 = atl_arena_array(build->arena, char *, config->n_net + 1);
     if (config->n_net == 0)
         compute_ct_add(build, "lxc.net.0.type", "empty");
     for (size_t i = 0; i < config->n_net; i++) {

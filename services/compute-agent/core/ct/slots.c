@@ -385,3 +385,14 @@ void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct
     atl_message_merge(config_table, &(waits ? target->pending : target->now)->config->base, change,
                       target->arena);
 }
+
+enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid, bool running,
+                                       struct atl_error *err)
+{
+    if (running)
+        return atl_fail(err, ATL_E_STATE, "force", "CT %" PRIu32 " is running; stop it first", vmid);
+    if (doc->now->config->protection)
+        return atl_fail(err, ATL_E_STATE, "force", "can't overwrite CT %" PRIu32 " - protection mode enabled",
+                        vmid);
+    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
+}

@@ -65,4 +65,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source,
 void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct compute_ct_doc *target,
                             const char *target_name, const char *volume, bool target_running);
 
+/* Checks that a restore or a creation may replace a container. Errors: ATL_E_STATE. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid,
+                                                      bool running, struct atl_error *err);
+
 #endif

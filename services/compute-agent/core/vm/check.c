@@ -171,12 +171,14 @@ static void check_sizes(const Atoll__Qemu__V1__Config *config, struct atl_errors
                        sockets * cores);
 }
 
-static void check_cloudinit(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
+static void check_agent(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
 {
-    if (config->citype != NULL && strcmp(config->citype, "opennebula") == 0)
-        atl_errors_add(errors, "citype", "opennebula is not implemented; use nocloud or configdrive2");
-    if (config->agent != NULL && config->agent->type != NULL && strcmp(config->agent->type, "isa") == 0)
-        atl_errors_add(errors, "agent", "type=isa is not implemented; use virtio");
+    if (!compute_agent_uses_isa(config))
+        return;
+    if (compute_is_arm(config))
+        atl_errors_add(errors, "agent", "arch=aarch64 has no ISA bus; use type=virtio");
+    else if (compute_free_serial_port(config) == COMPUTE_SERIAL_PORTS)
+        atl_errors_add(errors, "agent", "type=isa needs a free port, but serial0 to serial3 are all in use");
 }
 
 static void check_numa(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
@@ -198,7 +200,7 @@ enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config, struct
     check_nets(config, errors);
     check_sizes(config, errors);
     check_numa(config, errors);
-    check_cloudinit(config, errors);
+    check_agent(config, errors);
     compute_config_check_devices(config, errors);
     return errors->count == before ? ATL_OK : ATL_E_INVALID;
 }

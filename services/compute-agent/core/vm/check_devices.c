@@ -76,8 +76,8 @@ static void check_platform(const Atoll__Qemu__V1__Config *config, struct atl_err
     }
     if (sev != NULL) {
         reject_if(errors, !compute_uses_ovmf(config), "amd-sev", "needs bios=ovmf");
-        reject_if(errors, sev->type != NULL && strcmp(sev->type, "snp") == 0, "amd-sev",
-                  "type snp is not implemented; use std or es");
+        reject_if(errors, compute_uses_snp(config) && config->efidisk0 != NULL, "efidisk0",
+                  "a VM with amd-sev=snp keeps no EFI variables");
     }
     if (config->ivshmem != NULL) {
         int64_t size = config->ivshmem->size;

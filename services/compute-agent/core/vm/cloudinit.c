@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -534,6 +535,120 @@ static void windows_meta(const Atoll__Qemu__V1__Config *config, struct atl_arena
     atl_buf_text(out, "},\n  \"network_config\": {\"content_path\": \"/content/0000\"}");
 }
 
+/* --- OpenNebula's context --- */
+
+/* The guest runs the context with a shell. Inside single quotes, only the quote itself is special. */
+static void shell_line(struct atl_buf *out, const char *prefix, const char *name, const char *value)
+{
+    if (value == NULL || value[0] == '\0')
+        return;
+    atl_buf_printf(out, "%s%s='", prefix, name);
+    for (const char *at = value; *at != '\0'; at++) {
+        if (*at == '\'')
+            atl_buf_text(out, "'\\'");
+        atl_buf_char(out, *at);
+    }
+    atl_buf_text(out, "'\n");
+}
+
+static const char *to_base64(const char *text, struct atl_arena *arena)
+{
+    size_t size = strlen(text);
+    unsigned char *out = atl_arena_alloc(arena, (size + 2) / 3 * 4 + 1);
+    (void)EVP_EncodeBlock(out, (const unsigned char *)text, (int)size);
+    return (const char *)out;
+}
+
+static const char *join_words(const char *list, struct atl_arena *arena)
+{
+    const char *at = list != NULL ? list : "";
+    const char *joined = next_word(&at, arena);
+    for (const char *word = next_word(&at, arena); word != NULL; word = next_word(&at, arena))
+        joined = atl_arena_format(arena, "%s %s", joined, word);
+    return joined;
+}
+
+static void context_addresses(const struct interface *one, const char *prefix, struct atl_arena *arena,
+                              struct atl_buf *out)
+{
+    const char *method = is_word(one->ip->ip, "dhcp") ? "dhcp" : "skip";
+    shell_line(out, prefix, "METHOD", one->address != NULL ? "static" : method);
+    shell_line(out, prefix, "IP", one->address);
+    shell_line(out, prefix, "MASK", one->mask);
+    shell_line(out, prefix, "GATEWAY", one->address != NULL ? one->ip->gw : NULL);
+    if (one->cidr6 == NULL) {
+        bool is_dynamic = is_word(one->ip->ip6, "dhcp") || is_word(one->ip->ip6, "auto");
+        shell_line(out, prefix, "IP6_METHOD", is_dynamic ? one->ip->ip6 : "skip");
+        return;
+    }
+    size_t length = strcspn(one->cidr6, "/");
+    shell_line(out, prefix, "IP6_METHOD", "static");
+    shell_line(out, prefix, "IP6", atl_arena_strndup(arena, one->cidr6, length));
+    shell_line(out, prefix, "IP6_PREFIX_LENGTH", one->cidr6 + length + 1);
+    shell_line(out, prefix, "IP6_GATEWAY", one->ip->gw6);
+    shell_line(out, prefix, "GATEWAY6", one->ip->gw6); /* the older name, which cloud-init 22 reads */
+}
+
+static const char *context_network(const Atoll__Qemu__V1__Config *config,
+                                   const struct compute_cloudinit_info *info, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    struct interface list[SLOTS];
+    size_t count = interfaces_of(config, arena, list);
+    shell_line(&out, "", "NETWORK", count > 0 ? "YES" : "NO");
+    for (size_t i = 0; i < count; i++) {
+        const char *prefix = atl_arena_format(arena, "ETH%s_", list[i].name + strlen("eth"));
+        shell_line(&out, prefix, "MAC", list[i].mac);
+        context_addresses(&list[i], prefix, arena, &out);
+        shell_line(&out, prefix, "DNS", join_words(dns_servers(config, info), arena));
+        shell_line(&out, prefix, "SEARCH_DOMAIN", join_words(dns_domains(config, info), arena));
+    }
+    return atl_arena_strdup(arena, out.data);
+}
+
+/* OpenNebula's own scripts take the account from these variables, not from the user data. */
+static void context_account(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena,
+                            struct atl_buf *out)
+{
+    ATL_BUF_AT_EXIT struct atl_buf keys = {0};
+    const char *password = usable_password(config);
+    const char *at = key_lines(config, arena);
+    for (const char *key = next_key(&at, arena); key != NULL; key = next_key(&at, arena))
+        atl_buf_printf(&keys, "%s%s", keys.length > 0 ? "\n" : "", key);
+    shell_line(out, "", "USERNAME", config->ciuser);
+    if (password != NULL && compute_is_password_hash(password))
+        shell_line(out, "", "CRYPTED_PASSWORD_BASE64", to_base64(password, arena));
+    else
+        shell_line(out, "", "PASSWORD", password);
+    shell_line(out, "", "SSH_PUBLIC_KEY", keys.data);
+}
+
+/* The drive has one file, which holds the parts of all roles. */
+static void build_context(const Atoll__Qemu__V1__Config *config, const struct compute_cloudinit_info *info,
+                          const struct names *names, struct atl_arena *arena, struct compute_cloudinit *out)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    shell_line(&text, "", "SET_HOSTNAME", names->fqdn);
+    out->parts[COMPUTE_CLOUDINIT_META] = atl_arena_strdup(arena, text.data != NULL ? text.data : "");
+    out->parts[COMPUTE_CLOUDINIT_NETWORK] = context_network(config, info, arena);
+    out->parts[COMPUTE_CLOUDINIT_USER] = user_data(names, account_data(config, arena), arena);
+    atl_buf_reset(&text);
+    for (size_t role = 0; role < COMPUTE_CLOUDINIT_FILES; role++) {
+        if (info->custom[role] != NULL)
+            out->parts[role] = info->custom[role];
+        if (role != COMPUTE_CLOUDINIT_USER && out->parts[role] != NULL)
+            atl_buf_printf(&text, "%s\n", out->parts[role]);
+    }
+    if (info->custom[COMPUTE_CLOUDINIT_USER] == NULL)
+        context_account(config, arena, &text);
+    shell_line(&text, "", "USERDATA_ENCODING", "base64");
+    shell_line(&text, "", "USER_DATA", to_base64(out->parts[COMPUTE_CLOUDINIT_USER], arena));
+    out->label = "CONTEXT";
+    out->files[0].path = "context.sh";
+    out->files[0].text = atl_arena_strdup(arena, text.data);
+    out->count = 1;
+}
+
 /* --- the volume -------------------------------------------------------------------------------------------
  */
 
@@ -548,7 +663,7 @@ static void add_file(struct compute_cloudinit *out, const struct compute_cloudin
     atl_assert(out->count < COMPUTE_CLOUDINIT_FILES);
     out->files[out->count].path = path;
     out->files[out->count].text = text;
-    out->files[out->count].role = role;
+    out->parts[role] = text;
     out->count++;
 }
 
@@ -579,7 +694,9 @@ void compute_cloudinit_build(const Atoll__Qemu__V1__Config *config, const struct
         if (info->custom[role] != NULL)
             identity = atl_arena_format(arena, "%s%zu%s", identity, role, info->custom[role]);
     bool windows = compute_is_windows(config);
-    if (config->citype != NULL ? is_word(config->citype, "configdrive2") : windows) {
+    if (is_word(config->citype, "opennebula")) {
+        build_context(config, info, &names, arena, &out);
+    } else if (config->citype != NULL ? is_word(config->citype, "configdrive2") : windows) {
         const char *network = windows ? network_eni(config, info, arena) : network_json(config, info, arena);
         json_text(&meta, "{\n  \"uuid\": ", instance_id(&names, identity, network, arena));
         json_text(&meta, ",\n  \"hostname\": ", names.host);

@@ -1,6 +1,7 @@
 /*
  * Generates the files of a cloud-init drive: user data, network and identity. The formats are NoCloud (label
- * "cidata") and OpenStack's config drive ("config-2"), the default for Windows guests.
+ * "cidata"), OpenStack's config drive ("config-2"), the default for Windows guests, and OpenNebula's context
+ * ("CONTEXT").
  */
 #ifndef COMPUTE_CORE_VM_CLOUDINIT_H
 #define COMPUTE_CORE_VM_CLOUDINIT_H
@@ -30,10 +31,10 @@ struct compute_cloudinit {
     struct {
         const char *path; /* "user-data", "openstack/latest/user_data" */
         const char *text;
-        enum compute_cloudinit_role role;
     } files[COMPUTE_CLOUDINIT_FILES];
     size_t count;
-    const char *warning; /* a setting that does not reach the guest; NULL: none */
+    const char *parts[COMPUTE_CLOUDINIT_FILES]; /* the text of each role; NULL: none */
+    const char *warning;                        /* a setting that does not reach the guest; NULL: none */
 };
 
 /* Everything lives in the arena. The password is a hash already, except for Windows. The identity changes

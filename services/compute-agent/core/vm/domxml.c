@@ -204,7 +204,7 @@ static void domain_rng(const Atoll__Qemu__V1__Rng0 *rng, struct compute_xml *xml
 
 static void domain_agent(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
-    if (config->agent == NULL || !config->agent->has_enabled || !config->agent->enabled)
+    if (config->agent == NULL || !config->agent->enabled || compute_agent_uses_isa(config))
         return;
     compute_xml_begin(xml, "channel");
     compute_xml_attr(xml, "type", "unix");

@@ -61,7 +61,10 @@ struct compute_guest {
     struct atl_arena *arena; /* for intermediate results */
 };
 
-enum { COMPUTE_DOMAIN_NAME_MAX = 24, COMPUTE_BOOT_MAX = 128 };
+enum { COMPUTE_DOMAIN_NAME_MAX = 24, COMPUTE_BOOT_MAX = 128, COMPUTE_SERIAL_PORTS = 4 };
+
+/* In the guest's folder: the socket of the serial port for agent type=isa. */
+#define COMPUTE_AGENT_SOCKET "agent.sock"
 
 /* "atoll-100" */
 void compute_domain_name(uint32_t vmid, char name[COMPUTE_DOMAIN_NAME_MAX]);
@@ -92,8 +95,13 @@ uint64_t compute_domain_top_dimm(const char *xml);
 /* The number of plugged processors of a running domain; 0: unknown. */
 uint64_t compute_domain_vcpus(const char *xml);
 
-/* The files of the package ovmf or qemu-efi-aarch64 that the configuration needs. */
+/* The files of the package ovmf or qemu-efi-aarch64 that the configuration needs. Firmware without
+ * variables has NULL in *ret_vars. */
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars);
+bool compute_uses_snp(const Atoll__Qemu__V1__Config *config);
+bool compute_agent_uses_isa(const Atoll__Qemu__V1__Config *config);
+/* The lowest serial port that is not configured; COMPUTE_SERIAL_PORTS: none. */
+uint32_t compute_free_serial_port(const Atoll__Qemu__V1__Config *config);
 bool compute_has_spice(const Atoll__Qemu__V1__Config *config);
 bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config);
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config);
@@ -107,6 +115,8 @@ const char *compute_mdev_uuid(uint32_t vmid, uint32_t index, struct atl_arena *a
 bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right);
 /* Does a running domain, as libvirt prints it, have this drive or interface ("net0")? */
 bool compute_domain_has(const char *xml, const char *name);
+/* The path of COMPUTE_AGENT_SOCKET in that domain, or NULL. */
+const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena);
 /* The position of the device in the boot order of that domain, from 1; 0: none. */
 uint32_t compute_domain_boot(const char *xml, const char *name);
 

@@ -111,3 +111,17 @@ char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena)
     }
     return list;
 }
+
+/* Text of users cannot contain the pattern, because libvirt escapes each '<' in it. */
+const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena)
+{
+    static const char head[] = "<source mode='bind' path='";
+    static const char tail[] = "/" COMPUTE_AGENT_SOCKET;
+    for (const char *at = strstr(xml, head); at != NULL; at = strstr(at, head)) {
+        at += strlen(head);
+        size_t length = strcspn(at, "'");
+        if (length > strlen(tail) && strncmp(at + length - strlen(tail), tail, strlen(tail)) == 0)
+            return atl_arena_strndup(arena, at, length);
+    }
+    return NULL;
+}

@@ -152,14 +152,25 @@ enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *
 /* --- consoles ---------------------------------------------------------------------------------------------
  */
 
-static void serial_port(const struct compute_guest *guest, const Atoll__Qemu__V1__SerialSlot *slot,
-                        struct compute_xml *xml)
+bool compute_agent_uses_isa(const Atoll__Qemu__V1__Config *config)
 {
-    bool socket = slot->value == NULL || strcmp(slot->value, "socket") == 0;
-    const char *path = slot->value;
-    if (socket)
-        path = atl_arena_format(guest->arena, "%s/serial%u.sock", guest->machine->run_dir,
-                                (unsigned int)slot->index);
+    const Atoll__Qemu__V1__AgentOptions *agent = config->agent;
+    return agent != NULL && agent->enabled && agent->type != NULL && strcmp(agent->type, "isa") == 0;
+}
+
+uint32_t compute_free_serial_port(const Atoll__Qemu__V1__Config *config)
+{
+    uint32_t used = 0;
+    uint32_t port = 0;
+    for (size_t i = 0; i < config->n_serial; i++)
+        used |= 1U << config->serial[i]->index % COMPUTE_SERIAL_PORTS;
+    while ((used >> port & 1) != 0)
+        port++;
+    return port;
+}
+
+static void write_serial(uint32_t port, const char *path, bool socket, struct compute_xml *xml)
+{
     compute_xml_begin(xml, "serial");
     compute_xml_attr(xml, "type", socket ? "unix" : "dev");
     compute_xml_begin(xml, "source");
@@ -167,9 +178,26 @@ static void serial_port(const struct compute_guest *guest, const Atoll__Qemu__V1
     compute_xml_attr(xml, "path", path);
     compute_xml_end(xml);
     compute_xml_begin(xml, "target");
-    compute_xml_attr_uint(xml, "port", slot->index);
+    compute_xml_attr_uint(xml, "port", port);
     compute_xml_end(xml);
     compute_xml_end(xml);
+}
+
+static void serial_port(const struct compute_guest *guest, uint32_t port, struct compute_xml *xml)
+{
+    const Atoll__Qemu__V1__Config *config = guest->config;
+    const char *folder = guest->machine->run_dir;
+    if (compute_agent_uses_isa(config) && port == compute_free_serial_port(config))
+        write_serial(port, atl_arena_format(guest->arena, "%s/" COMPUTE_AGENT_SOCKET, folder), true, xml);
+    for (size_t i = 0; i < config->n_serial; i++) {
+        const char *path = config->serial[i]->value;
+        bool socket = path == NULL || strcmp(path, "socket") == 0;
+        if (config->serial[i]->index != port)
+            continue;
+        if (socket)
+            path = atl_arena_format(guest->arena, "%s/serial%" PRIu32 ".sock", folder, port);
+        write_serial(port, path, socket, xml);
+    }
 }
 
 static const struct {
@@ -290,10 +318,8 @@ static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml 
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Config *config = guest->config;
-    for (uint32_t index = 0; index < 4; index++)
-        for (size_t i = 0; i < config->n_serial; i++)
-            if (config->serial[i]->index == index)
-                serial_port(guest, config->serial[i], xml);
+    for (uint32_t index = 0; index < COMPUTE_SERIAL_PORTS; index++)
+        serial_port(guest, index, xml);
     if (has_screen(config)) {
         compute_xml_begin(xml, "graphics");
         compute_xml_attr(xml, "type", "vnc");

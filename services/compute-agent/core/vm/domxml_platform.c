@@ -26,6 +26,11 @@ bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config)
     return text_is(config->bios, "ovmf") || compute_is_arm(config);
 }
 
+bool compute_uses_snp(const Atoll__Qemu__V1__Config *config)
+{
+    return config->amd_sev != NULL && text_is(config->amd_sev->type, "snp");
+}
+
 /* Debian's firmware for secure boot needs the system management mode of q35. */
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config)
 {
@@ -38,6 +43,11 @@ void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_
     if (compute_is_arm(config)) {
         *ret_code = "/usr/share/AAVMF/AAVMF_CODE.fd";
         *ret_vars = "/usr/share/AAVMF/AAVMF_VARS.fd";
+        return;
+    }
+    if (compute_uses_snp(config)) {
+        *ret_code = "/usr/share/ovmf/OVMF.amdsev.fd";
+        *ret_vars = NULL;
         return;
     }
     bool small = config->efidisk0 != NULL && !text_is(config->efidisk0->efitype, "4m");
@@ -67,6 +77,13 @@ void compute_xml_firmware(const struct compute_guest *guest, struct compute_xml 
     if (!compute_uses_ovmf(guest->config) || machine->ovmf_code == NULL)
         return;
     compute_xml_begin(xml, "loader");
+    if (compute_uses_snp(guest->config)) { /* the processor measures the firmware, so it cannot be flash */
+        compute_xml_attr(xml, "type", "rom");
+        compute_xml_attr(xml, "stateless", "yes");
+        compute_xml_text(xml, machine->ovmf_code);
+        compute_xml_end(xml);
+        return;
+    }
     compute_xml_attr(xml, "readonly", "yes");
     compute_xml_attr(xml, "secure", compute_can_secure_boot(guest->config) ? "yes" : NULL);
     compute_xml_attr(xml, "type", "pflash");
@@ -136,18 +153,27 @@ static void memory_backing(const Atoll__Qemu__V1__Config *config, struct compute
     compute_xml_end(xml);
 }
 
+/* The bits of the guest policy, from AMD's specifications of SEV and SEV-SNP. */
+static unsigned int encryption_policy(const Atoll__Qemu__V1__AmdSev *sev)
+{
+    enum { NO_DEBUG = 1, NO_KEY_SHARING = 2, ENCRYPTED_STATE = 4 };
+    enum { SNP_SMT = 1 << 16, SNP_ALWAYS_SET = 1 << 17, SNP_DEBUG = 1 << 19 };
+    if (text_is(sev->type, "snp"))
+        return SNP_ALWAYS_SET | (!sev->has_allow_smt || sev->allow_smt ? SNP_SMT : 0U) |
+               (sev->no_debug ? 0U : SNP_DEBUG);
+    return (sev->no_debug ? NO_DEBUG : 0U) | (sev->no_key_sharing ? NO_KEY_SHARING : 0U) |
+           (text_is(sev->type, "es") ? ENCRYPTED_STATE : 0U);
+}
+
 static void memory_encryption(const Atoll__Qemu__V1__AmdSev *sev, struct atl_arena *arena,
                               struct compute_xml *xml)
 {
-    enum { NO_DEBUG = 1, NO_KEY_SHARING = 2, ENCRYPTED_STATE = 4 };
     if (sev == NULL)
         return;
-    int policy = (sev->no_debug ? NO_DEBUG : 0) | (sev->no_key_sharing ? NO_KEY_SHARING : 0) |
-                 (text_is(sev->type, "es") ? ENCRYPTED_STATE : 0);
     compute_xml_begin(xml, "launchSecurity");
-    compute_xml_attr(xml, "type", "sev");
+    compute_xml_attr(xml, "type", text_is(sev->type, "snp") ? "sev-snp" : "sev");
     compute_xml_attr(xml, "kernelHashes", sev->kernel_hashes ? "yes" : NULL);
-    compute_xml_element(xml, "policy", atl_arena_format(arena, "0x%04d", policy));
+    compute_xml_element(xml, "policy", atl_arena_format(arena, "0x%04x", encryption_policy(sev)));
     compute_xml_end(xml);
 }
 

@@ -1,6 +1,7 @@
 /*
- * Host-managed DHCP. A companion runs udhcpc for each interface in the container's network namespace, as the
- * user nobody, and starts the clients again when the container reboots. The container cannot see them.
+ * Host-managed DHCP. A companion runs udhcpc or the client of dhcp6.c for each interface, in the container's
+ * network namespace and as the user nobody. It starts the clients again when the container reboots. The
+ * container cannot see them.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +18,7 @@
 #include "ct/lxc-start/start.h"
 #include "io/fs.h"
 
-enum { CLIENTS_MAX = 32, RETRY_MS = 200, SCRIPT_FD = 9 /* udhcpc overwrites 3 and 4 */ };
+enum { CLIENTS_MAX = 64, RETRY_MS = 200, SCRIPT_FD = 9 /* udhcpc overwrites 3 and 4 */ };
 
 #define CAPABILITIES "-all,+net_admin,+net_raw,+net_bind_service"
 
@@ -29,14 +30,22 @@ static const char script[] =
     "[ -z \"$ip\" ] || ip address replace \"$ip/${mask:-32}\" dev \"$interface\"\n"
     "[ -z \"$router\" ] || ip route replace default via \"${router%% *}\" dev \"$interface\" onlink\n";
 
-ATL_NORETURN static void client_main(const char *interface, int init_fd)
+#define AS_NOBODY                                                                                            \
+    "/usr/bin/setpriv", "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",                       \
+        "--inh-caps=" CAPABILITIES, "--ambient-caps=" CAPABILITIES, "--no-new-privs", "--pdeathsig=KILL"
+
+/* The script, or this program, is passed as a descriptor: the user nobody needs no access to its folder. */
+ATL_NORETURN static void client_main(const char *interface, bool is_v6, int init_fd)
 {
     const char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
     ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d", SCRIPT_FD);
-    if (setns(init_fd, CLONE_NEWNET) == 0 && dup2(COMPUTE_CT_COMPANION_FD, SCRIPT_FD) >= 0)
-        (void)execle("/usr/bin/setpriv", "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
-                     "--inh-caps=" CAPABILITIES, "--ambient-caps=" CAPABILITIES, "--no-new-privs",
-                     "--pdeathsig=KILL", "busybox", "udhcpc", "-f", "-A", "3", "-i", interface, "-s", path,
+    int fd = is_v6 ? open("/proc/self/exe", O_RDONLY | O_CLOEXEC) : COMPUTE_CT_COMPANION_FD;
+    if (setns(init_fd, CLONE_NEWNET) != 0 || dup2(fd, SCRIPT_FD) < 0 || fcntl(SCRIPT_FD, F_SETFD, 0) != 0)
+        _exit(1);
+    if (is_v6)
+        (void)execle(AS_NOBODY, path, "--dhcp6", interface, (char *)NULL, environment);
+    else
+        (void)execle(AS_NOBODY, "busybox", "udhcpc", "-f", "-A", "3", "-i", interface, "-s", path,
                      (char *)NULL, environment);
     _exit(1);
 }
@@ -45,12 +54,13 @@ ATL_NORETURN static void client_main(const char *interface, int init_fd)
 static void run_clients(const Atoll__Lxc__V1__StartSpec *spec, int init_fd)
 {
     pid_t pids[CLIENTS_MAX];
-    size_t count = spec->n_dhcp < CLIENTS_MAX ? spec->n_dhcp : CLIENTS_MAX;
+    size_t count = spec->n_dhcp + spec->n_dhcp6 < CLIENTS_MAX ? spec->n_dhcp + spec->n_dhcp6 : CLIENTS_MAX;
     struct pollfd init = {.fd = init_fd, .events = POLLIN};
     for (size_t i = 0; i < count; i++) {
+        bool is_v6 = i >= spec->n_dhcp;
         pids[i] = fork();
         if (pids[i] == 0)
-            client_main(spec->dhcp[i], init_fd);
+            client_main(is_v6 ? spec->dhcp6[i - spec->n_dhcp] : spec->dhcp[i], is_v6, init_fd);
     }
     while (poll(&init, 1, -1) < 0 && errno == EINTR) {
     }
@@ -76,9 +86,9 @@ static void serve_container(const Atoll__Lxc__V1__StartSpec *spec, int monitor_f
 
 enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd, struct atl_error *err)
 {
-    if (spec->n_dhcp == 0)
+    if (spec->n_dhcp + spec->n_dhcp6 == 0)
         return ATL_OK;
-    if (access("/bin/busybox", X_OK) != 0)
+    if (spec->n_dhcp > 0 && access("/bin/busybox", X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "%s: host-managed DHCP needs the Debian package busybox on this node", spec->dhcp[0]);
     ATL_CLOSE_AT_EXIT int fd = memfd_create("dhcp-script", MFD_CLOEXEC | MFD_ALLOW_SEALING);

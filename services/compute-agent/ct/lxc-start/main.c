@@ -168,6 +168,8 @@ int main(int argc, char **argv)
         pass_hooked_task_to_agent(argv);
         return atl_task_main(argc, argv, compute_ct_helper_task_types, COMPUTE_CT_HELPER_TASK_TYPES);
     }
+    if (argc == 3 && strcmp(argv[1], "--dhcp6") == 0)
+        compute_ct_dhcp6_main(argv[2]);
     bool sets_rate = argc >= 4 && strcmp(argv[1], "--rate") == 0; /* liblxc appends further arguments */
     if (argc != 2 && !sets_rate) {
         (void)fprintf(stderr, "usage: atoll-lxc-start SPEC_FILE\n");

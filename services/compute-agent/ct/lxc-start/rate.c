@@ -11,8 +11,7 @@
 
 enum { WORDS_MAX = 24, BURST_BYTES_MIN = 128 * 1024, BURSTS_PER_SECOND = 50 };
 
-/* Runs a command whose words contain no spaces. */
-static bool run_command(char *line, struct atl_error *err)
+bool compute_ct_run_line(char *line, struct atl_error *err)
 {
     char *words[WORDS_MAX + 1] = {0};
     char *rest = line;
@@ -27,7 +26,7 @@ static bool limit_outgoing(const char *interface, uint64_t bytes_s, struct atl_e
     ATL_FREE_AT_EXIT char *line =
         atl_format("tc qdisc replace dev %s root tbf rate %" PRIu64 "bps burst %" PRIu64 " latency 50ms",
                    interface, bytes_s, burst > BURST_BYTES_MIN ? burst : BURST_BYTES_MIN);
-    return run_command(line, err);
+    return compute_ct_run_line(line, err);
 }
 
 enum atl_code compute_ct_set_rate(const char *interface, uint64_t bytes_s, struct atl_error *err)
@@ -37,7 +36,8 @@ enum atl_code compute_ct_set_rate(const char *interface, uint64_t bytes_s, struc
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not an interface of a container", interface);
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *ifb = atl_arena_format(&arena, "ifb%s", interface + 4);
-    if (if_nametoindex(ifb) != 0 && !run_command(atl_arena_format(&arena, "ip link delete %s", ifb), err))
+    if (if_nametoindex(ifb) != 0 &&
+        !compute_ct_run_line(atl_arena_format(&arena, "ip link delete %s", ifb), err))
         return ATL_E_IO;
     if (bytes_s == 0)
         return ATL_OK;
@@ -45,10 +45,11 @@ enum atl_code compute_ct_set_rate(const char *interface, uint64_t bytes_s, struc
         &arena,
         "tc filter add dev %s ingress protocol all u32 match u32 0 0 action mirred egress redirect dev %s",
         interface, ifb);
-    bool is_limited = limit_outgoing(interface, bytes_s, err) &&
-                      run_command(atl_arena_format(&arena, "ip link add %s up type ifb", ifb), err) &&
-                      limit_outgoing(ifb, bytes_s, err) &&
-                      run_command(atl_arena_format(&arena, "tc qdisc add dev %s ingress", interface), err) &&
-                      run_command(redirect, err);
+    bool is_limited =
+        limit_outgoing(interface, bytes_s, err) &&
+        compute_ct_run_line(atl_arena_format(&arena, "ip link add %s up type ifb", ifb), err) &&
+        limit_outgoing(ifb, bytes_s, err) &&
+        compute_ct_run_line(atl_arena_format(&arena, "tc qdisc add dev %s ingress", interface), err) &&
+        compute_ct_run_line(redirect, err);
     return is_limited ? ATL_OK : ATL_E_IO;
 }

@@ -45,6 +45,12 @@ ATL_MUST_CHECK enum atl_code compute_ct_mknod_fork(const Atoll__Lxc__V1__StartSp
 ATL_MUST_CHECK enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
                                                   struct atl_error *err);
 
+/* The whole life of the DHCPv6 client of an interface in this network namespace. */
+ATL_NORETURN void compute_ct_dhcp6_main(const char *interface);
+
+/* Runs a command whose words contain no spaces. It splits the line in place. */
+bool compute_ct_run_line(char *line, struct atl_error *err);
+
 void compute_ct_link_down(const char *interface);
 
 struct lxc_container;

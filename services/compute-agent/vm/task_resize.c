@@ -1,0 +1,124 @@
+/* The task that grows a disk of a VM. If it is killed, a second task completes it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "guest/crash.h"
+#include "vm/bitmaps.h"
+#include "vm/task.h"
+
+static enum atl_code refuse_shrink(const Atoll__Qemu__V1__Work *spec, uint64_t now, struct atl_error *err)
+{
+    char current[24];
+    compute_size_format(now, current, sizeof current);
+    return atl_fail(err, ATL_E_INVALID, "size",
+                    "shrinking disks is not supported: %s has size %s, and %s is less "
+                    "(a number without K, M, G or T is bytes; a leading + adds to the size)",
+                    spec->disk, current, spec->size);
+}
+
+static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t now, uint64_t *ret_size,
+                                  struct atl_error *err)
+{
+    const char *text = worker->spec->size;
+    uint64_t size = 0;
+    enum atl_code code = compute_size_parse(text[0] == '+' ? text + 1 : text, "size", &size, err);
+    if (code != ATL_OK)
+        return code;
+    if (text[0] == '+')
+        size += now;
+    size = (size + 4095) & ~UINT64_C(4095); /* whole blocks, for O_DIRECT */
+    if (size < now)
+        return refuse_shrink(worker->spec, now, err);
+    *ret_size = size;
+    return ATL_OK;
+}
+
+static enum atl_code grow_volume(struct compute_vm_task *worker, const char *volid, uint64_t size_bytes,
+                                 struct atl_error *err)
+{
+    enum compute_state state = COMPUTE_STOPPED;
+    enum compute_bus bus = COMPUTE_IDE;
+    uint32_t index = 0;
+    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    if (code != ATL_OK)
+        return code;
+    if (state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index)) {
+        char target[8];
+        compute_disk_target(worker->file.main->config, bus, index, target);
+        compute_vm_remove_invalid_bitmaps(worker);
+        return worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, size_bytes, err);
+    }
+    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+    const ProtobufCMessage *output = NULL;
+    request.volid = atl_arena_strdup(&worker->arena, volid);
+    request.size_bytes = size_bytes;
+    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0, &worker->arena,
+                         &output, err);
+}
+
+static enum atl_code set_size(struct compute_vm_task *worker, Atoll__Qemu__V1__Drive *drive,
+                              uint64_t now_bytes, uint64_t size_bytes, struct atl_error *err)
+{
+    enum atl_code code = size_bytes > now_bytes ? grow_volume(worker, drive->file, size_bytes, err) : ATL_OK;
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at_step(worker->task, "vm-resize-grown");
+    char text[24];
+    compute_size_format(size_bytes > now_bytes ? size_bytes : now_bytes, text, sizeof text);
+    drive->size = atl_arena_strdup(&worker->arena, text);
+    atl_task_log(worker->task, "%s: size is now %s", worker->spec->disk, text);
+    return compute_vm_write_config(worker, err);
+}
+
+/* The note is "BYTES VOLUME". Without it, the interrupted task has changed nothing. */
+static enum atl_code complete_resize(struct compute_vm_task *worker, struct atl_error *err)
+{
+    Atoll__Qemu__V1__Drive *drive = compute_drive_find(worker->file.main->config, worker->spec->disk);
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    char *volid = NULL;
+    const char *note = atl_task_read_note(worker->task, worker->spec->upid, "size", &worker->arena);
+    uint64_t size_bytes = strtoull(note, &volid, 10);
+    if (volid[0] != ' ' || drive == NULL || drive->file == NULL || strcmp(drive->file, volid + 1) != 0)
+        return ATL_OK;
+    enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
+    return code == ATL_OK ? set_size(worker, drive, info->size_bytes, size_bytes, err) : code;
+}
+
+static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_error *err)
+{
+    Atoll__Qemu__V1__Drive *drive = compute_drive_find(worker->file.main->config, worker->spec->disk);
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    uint64_t size_bytes = 0;
+    if (drive == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
+    if (compute_drive_is_cdrom(drive) || !compute_drive_has_volume(drive))
+        return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': it is a CD drive or has no volume",
+                        worker->spec->disk);
+    if (compute_drive_is_content(drive))
+        return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': the volume is not a guest disk",
+                        worker->spec->disk);
+    enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
+    if (code == ATL_OK)
+        code = desired_size(worker, info->size_bytes, &size_bytes, err);
+    if (code == ATL_OK)
+        code = atl_task_write_note(
+            worker->task, "size", atl_arena_format(&worker->arena, "%" PRIu64 " %s", size_bytes, drive->file),
+            err);
+    if (code != ATL_OK)
+        return code;
+    compute_crash_at_step(worker->task, "vm-resize-noted");
+    return set_size(worker, drive, info->size_bytes, size_bytes, err);
+}
+
+enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
+                                     struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    if (code == ATL_OK)
+        code = compute_vm_lock_for_change(&worker, err);
+    if (code != ATL_OK)
+        return code;
+    return worker.spec->upid != NULL ? complete_resize(&worker, err) : resize_disk(&worker, err);
+}

@@ -1,0 +1,45 @@
+<domain type='qemu'>
+  <name>atoll-100</name>
+  <uuid>a7011000-0000-4000-8000-000000000100</uuid>
+  <memory unit='MiB'>512</memory>
+  <vcpu placement='static'>1</vcpu>
+  <os>
+    <type arch='x86_64' machine='pc'>hvm</type>
+  </os>
+  <features>
+    <acpi/>
+    <apic/>
+  </features>
+  <cpu mode='custom' match='exact' check='none'>
+    <model>kvm64</model>
+    <topology sockets='1' dies='1' cores='1' threads='1'/>
+  </cpu>
+  <clock offset='utc'/>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <emulator>/usr/bin/qemu-system-x86_64</emulator>
+    <serial type='unix'>
+      <source mode='bind' path='/run/atoll/qemu/100/serial0.sock'/>
+      <target port='0'/>
+    </serial>
+    <serial type='unix'>
+      <source mode='bind' path='/run/atoll/qemu/100/agent.sock'/>
+      <target port='1'/>
+    </serial>
+    <serial type='unix'>
+      <source mode='bind' path='/run/atoll/qemu/100/serial2.sock'/>
+      <target port='2'/>
+    </serial>
+    <graphics type='vnc' socket='/run/atoll/qemu/100/vnc.sock'/>
+    <input type='tablet' bus='usb'/>
+    <controller type='usb' index='0' model='piix3-uhci'/>
+    <video>
+      <model type='vga'/>
+    </video>
+    <memballoon model='virtio'>
+      <stats period='2'/>
+    </memballoon>
+  </devices>
+</domain>
