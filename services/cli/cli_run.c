@@ -114,24 +114,12 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
     return code;
 }
 
-static int run_command(struct cli_args *args, const struct cli_transport *transport,
-                       const struct cli_commands *commands, enum cli_form form, struct atl_arena *arena)
+static int run_method(struct cli_args *args, const struct cli_transport *transport,
+                      const struct cli_commands *commands, enum cli_form form, struct atl_arena *arena)
 {
     struct atl_error err = {0};
     struct atl_errors errors = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    if (cli_store_handles(args))
-        return cli_store_run(args, arena, &errors, &err) == ATL_OK ? 0 : cli_report_error(&err, &errors);
-    if (cli_console_handles(args))
-        return cli_console_run(args, transport, arena, &errors, &err) == ATL_OK
-                   ? 0
-                   : cli_report_error(&err, &errors);
-    if (form == CLI_FORM_EXEC)
-        return cli_exec_run(args, transport, arena, &errors, &err) == ATL_OK
-                   ? 0
-                   : cli_report_error(&err, &errors);
-    if (form == CLI_FORM_IMPORT)
-        return cli_import_disk(args, transport, arena, &err) == ATL_OK ? 0 : cli_report_error(&err, &errors);
     enum atl_code code = call_command(args, transport, arena, &json, &errors, &err);
     if (code == ATL_OK && form == CLI_FORM_PVECM_NODES && args->output == CLI_OUTPUT_AUTO)
         cli_mark_offline(transport, &json);
@@ -145,6 +133,25 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
     code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
         print_confirmation(args, transport, commands, json.data);
+    return code == ATL_OK ? 0 : cli_report_error(&err, &errors);
+}
+
+static int run_command(struct cli_args *args, const struct cli_transport *transport,
+                       const struct cli_commands *commands, enum cli_form form, struct atl_arena *arena)
+{
+    struct atl_error err = {0};
+    struct atl_errors errors = {0};
+    enum atl_code code = ATL_OK;
+    if (cli_store_handles(args))
+        code = cli_store_run(args, arena, &errors, &err);
+    else if (cli_console_handles(args))
+        code = cli_console_run(args, transport, arena, &errors, &err);
+    else if (form == CLI_FORM_EXEC)
+        code = cli_exec_run(args, transport, arena, &errors, &err);
+    else if (form == CLI_FORM_IMPORT)
+        code = cli_import_disk(args, transport, arena, &err);
+    else
+        return run_method(args, transport, commands, form, arena);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);
 }
 
