@@ -326,7 +326,8 @@ static enum atl_code libvirt_abandon(void *self, uint32_t vmid, struct atl_error
 /* After a failed call of the guest agent: the socket of an agent that libvirt does not know, or NULL. */
 static const char *find_serial_agent(virDomainPtr domain, struct atl_arena *arena)
 {
-    if (virGetLastErrorCode() != VIR_ERR_ARGUMENT_UNSUPPORTED)
+    virErrorPtr last = virGetLastError();
+    if (last == NULL || last->code != VIR_ERR_ARGUMENT_UNSUPPORTED)
         return NULL;
     ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
     return xml != NULL ? compute_domain_agent_socket(xml, arena) : NULL;
