@@ -14,6 +14,7 @@ from support.deploy import guests
 from support.node import NodeEnv
 from support.rest import ADMIN, ApiError
 from support.skips import require_programs, skip
+from support.testbed import Testbed
 from support.wait import wait_for, wait_for_api
 
 try:
@@ -26,6 +27,7 @@ IMPORT = "local:0,import-from=local:import/atoll-guest.qcow2,format=qcow2"
 TEMPLATE = "local:vztmpl/atoll-busybox_1_amd64.tar.gz"
 NODE, VM, CT = "/nodes/{node}", "/nodes/{node}/qemu/{vmid}", "/nodes/{node}/lxc/{vmid}"
 STORAGE = NODE + "/storage/{storage}"
+MIGRATIONS = {("POST", VM + "/migrate"), ("POST", CT + "/migrate")}  # these need a second node
 
 
 class Day(unittest.TestCase):
@@ -232,6 +234,28 @@ class Day(unittest.TestCase):
         for client.names["vmid"] in (543, 542):
             client.call("DELETE", CT, purge=1, force=1)
 
+    def manage_host_resources(self, client: ProviderClient) -> None:
+        node = self.env.name
+        folder = os.path.join(self.env.node.state_dir, "spare")
+        os.mkdir(folder)
+        client.names["id"] = "tf"
+        for kind, entry in (("dir", f"path={folder}"), ("pci", "path=0000:01:00.0,id=10de:2204"), ("usb", "id=046d:c52b")):
+            path = f"/cluster/mapping/{kind}"
+            client.call("POST", path, id="tf", map=f"node={node},{entry}", description="one")
+            client.call("PUT", path + "/{id}", map=f"node={node},{entry}", description="two")
+            self.assertEqual(client.call("GET", path + "/{id}")["description"], "two")
+            self.assertTrue(client.call("GET", path, **{"check-node": node}))
+            client.call("DELETE", path + "/{id}")
+        client.names["storage"] = "spare"
+        client.call("POST", "/storage", storage="spare", type="dir", path=folder, content="images", shared=0, disable=0)
+        client.call("PUT", "/storage/{storage}", content="images,iso")
+        client.call("GET", "/storage/{storage}")
+        client.call("DELETE", "/storage/{storage}")
+        client.names["storage"] = "local"
+        client.call("PUT", "/cluster/options", max_workers=4)
+        for path in ("/cluster/options", NODE + "/dns", NODE + "/time", NODE + "/network", NODE + "/hardware/pci"):
+            client.call("GET", path)
+
     def test_the_calls_of_terraform_and_packer(self) -> None:
         client = ProviderClient(self.env.rest, self.env.name)
         client.names.update(vmid=540, storage="local", poolid="day", snapname="first", volume="local:iso/packer.iso")
@@ -245,6 +269,7 @@ class Day(unittest.TestCase):
         for path in ("/version", "/access/permissions", "/nodes", "/cluster/nextid", "/pools", "/storage", NODE + "/status",
                      NODE + "/storage", STORAGE + "/status", STORAGE + "/content/{volume}"):
             client.call("GET", path)
+        self.manage_host_resources(client)
         self.build_vm_template(client)
         self.apply_vm(client)
         self.apply_container(client)
@@ -252,8 +277,30 @@ class Day(unittest.TestCase):
         client.call("DELETE", "/pools/{poolid}")
         client.call("DELETE", "/pools", poolid="spare")
         self.assertEqual(sorted(client.mismatches), [])
-        self.assertEqual(client.unused, set())
+        self.assertEqual(client.unused, MIGRATIONS)
         self.assert_gone(range(540, 544))
+
+
+class TwoNodes(unittest.TestCase):
+    def test_terraform_moves_guests_to_another_node(self) -> None:
+        testbed = Testbed(f"day{os.getpid()}")
+        self.addCleanup(testbed.down)
+        testbed.up(2)
+        testbed.make_cluster()
+        guests.make_images(None, None)
+        rest = testbed.rest(1)
+        rest.post("/storage", storage="local", type="dir", path="/srv/local", content="images,rootdir,vztmpl")
+        rest.wait(rest.upload("n1", "local", "vztmpl", guests.TEMPLATE, lambda *_: None))
+        client = ProviderClient(rest, "n1")
+        client.call("POST", NODE + "/qemu", vmid=550, memory=32, scsi0="local:0.001")
+        client.call("POST", NODE + "/lxc", vmid=551, ostemplate=TEMPLATE, rootfs="local:0", ostype="unmanaged")
+        for client.names["vmid"], guest, options in ((550, VM, {"online": 1, "with-local-disks": 1, "targetstorage": "local"}),
+                                                     (551, CT, {"restart": 1, "timeout": 60})):
+            client.call("GET", guest + "/migrate", target="n2")
+            client.call("POST", guest + "/migrate", target="n2", **options)
+        wait_for("both guests on the second node", 60,
+                 lambda: [row["node"] for row in client.call("GET", "/cluster/resources", type="vm")] == ["n2", "n2"])
+        self.assertEqual((client.mismatches, client.unused & MIGRATIONS), (set(), set()))
 
 
 if __name__ == "__main__":
