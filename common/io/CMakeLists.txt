@@ -6,3 +6,5 @@ set_target_properties(PkgConfig::ZMQ PROPERTIES INTERFACE_INCLUDE_DIRECTORIES ""
 atl_library(atl_io log.c loop.c process.c LIBS atl_os atl_upid atl_pure atl_proto PkgConfig::ZMQ)
 # Files and random bytes. A separate library, for programs that do not link ZeroMQ.
 atl_library(atl_os fs.c lazy.c random.c zone.c LIBS atl_pure)
+find_package(OpenSSL REQUIRED)
+atl_library(atl_block_digest block_digest.c LIBS atl_pure OpenSSL::Crypto)

@@ -1,11 +1,15 @@
 /* The methods of Volumes that replicate; see volume.proto. */
 #include "rpc_replica.h"
 
+#include <errno.h>
 #include <string.h>
 
+#include "atoll/storage/v1/digest.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "copy_job.h"
 #include "drivers/replica.h"
+#include "io/block_digest.h"
+#include "io/fs.h"
 
 static struct storage_replica replica_of(const struct storage_job *job,
                                          const Atoll__Storage__V1__ReplicaRequest *params)
@@ -22,8 +26,8 @@ static enum atl_code check_volume(struct storage_job *job)
     else if (volume->content != STORAGE_IMAGES ||
              (volume->format != STORAGE_RAW && volume->format != STORAGE_QCOW2))
         reason = "it is neither a qcow2 nor a raw image";
-    else if (volume->base || volume->parent[0] != '\0')
-        reason = "it is a base volume or a linked clone";
+    else if (volume->base)
+        reason = "it is a base volume";
     if (reason != NULL)
         job->code = atl_fail(&job->err, ATL_E_INVALID, "volid", "cannot replicate '%s:%s': %s",
                              volume->storage, volume->name, reason);
@@ -33,11 +37,14 @@ static enum atl_code check_volume(struct storage_job *job)
 /* A node that has lost a guest may not know it yet. It must not touch the volumes of the new owner. */
 static enum atl_code check_guest_elsewhere(struct storage_job *job, uint32_t vmid)
 {
-    const char *path =
-        atl_arena_format(&job->arena, "nodes/%s/qemu-server/%" PRIu32 ".conf", job->agent->node, vmid);
-    if (atl_tree_cache_get(job->agent->tree_cache, path) != NULL)
-        job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "VM %" PRIu32 " belongs to node '%s'", vmid,
-                             job->agent->node);
+    static const char *const folders[] = {"qemu-server", "lxc"};
+    for (size_t i = 0; i < ATL_COUNT(folders); i++) {
+        const char *path =
+            atl_arena_format(&job->arena, "nodes/%s/%s/%" PRIu32 ".conf", job->agent->node, folders[i], vmid);
+        if (atl_tree_cache_get(job->agent->tree_cache, path) != NULL)
+            job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "guest %" PRIu32 " belongs to node '%s'", vmid,
+                                 job->agent->node);
+    }
     return job->code;
 }
 
@@ -119,6 +126,48 @@ void storage_rpc_unstage_replica(struct atl_request *request, const ProtobufCMes
         storage_job_submit(job, unstage_replica);
 }
 
+/* --- ReplicaDigests --- */
+
+static void read_digests(struct storage_job *job)
+{
+    const Atoll__Storage__V1__ReadDigestsRequest *params = (const void *)job->input;
+    const struct storage_replica replica = {job->storage, &job->volume, params->generation, NULL};
+    struct atl_block_digest *digests = atl_arena_array(&job->arena, struct atl_block_digest, params->count);
+    Atoll__Storage__V1__ReadDigestsReply *reply = pb_storage_read_digests_reply_new(&job->arena);
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    ATL_BLOCK_READER_AT_EXIT struct atl_block_reader reader;
+    job->code = job->driver->replicas->open_settled(&replica, &fd, &job->err);
+    atl_block_reader_init(&reader, fd, params->block_bytes);
+    for (uint32_t i = 0; job->code == ATL_OK && i < params->count; i++)
+        if (!atl_block_read(&reader, (uint64_t)params->first + i, &digests[i]))
+            job->code =
+                atl_fail(&job->err, ATL_E_IO, NULL, "cannot read '%s': %s", params->volid, strerror(errno));
+    reply->digests =
+        (ProtobufCBinaryData){.len = params->count * sizeof *digests, .data = (uint8_t *)digests};
+    job->output = &reply->base;
+}
+
+static void handle_read_digests(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__ReadDigestsRequest *params = (const void *)input;
+    struct storage_job *job = new_job(user, request, input, params->volid);
+    if (job == NULL)
+        return;
+    if (job->volume.format == STORAGE_RAW && params->block_bytes % 4096 == 0) {
+        storage_job_submit(job, read_digests);
+        return;
+    }
+    job->code =
+        atl_fail(&job->err, ATL_E_INVALID, NULL, "digests need a raw image and blocks of whole pages");
+    storage_job_fail(job);
+}
+
+void storage_serve_replica_digests(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"Read", handle_read_digests}};
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_ReplicaDigests, handlers, ATL_COUNT(handlers), agent);
+}
+
 /* --- SettleReplica --- */
 
 struct settle_op { /* in the arena of the copy */
@@ -188,7 +237,8 @@ static void drop_replicas(struct storage_job *job)
         const struct storage_definition *storage = &job->config.storages[i];
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
         if (driver != NULL && driver->replicas != NULL && !storage->shared && !storage->disabled &&
-            storage_supports_content(storage, STORAGE_IMAGES) &&
+            (storage_supports_content(storage, STORAGE_IMAGES) ||
+             storage_supports_content(storage, STORAGE_ROOTDIR)) &&
             storage_is_on_node(storage, job->agent->node) && driver->activate(storage, NULL) == ATL_OK)
             job->code =
                 driver->replicas->drop(storage, params->vmid, params->keep, params->n_keep, &job->err);

@@ -8,6 +8,8 @@
 atl_handler_fn storage_rpc_stage_replica, storage_rpc_unstage_replica, storage_rpc_settle_replica,
     storage_rpc_drop_replicas;
 
+void storage_serve_replica_digests(struct storage_agent *agent);
+
 /* For Receive, in the loop: finds the job's volume, and checks that this node may hold its replica. */
 ATL_MUST_CHECK enum atl_code storage_replica_check_target(struct storage_job *job,
                                                           const Atoll__Storage__V1__ReplicaRequest *params);

@@ -409,4 +409,5 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"Check", rpc_check},
     };
     atl_bus_serve(agent->bus, &atl_svc_storage_v1_Volumes, handlers, ATL_COUNT(handlers), agent);
+    storage_serve_replica_digests(agent);
 }

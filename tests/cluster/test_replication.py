@@ -1,7 +1,9 @@
 #!/usr/bin/python3
-"""Replication of VMs between three nodes: exact and consistent replicas, killed runs, migration and recovery."""
+"""Replication of guests between three nodes: exact and consistent replicas, killed runs, migration and recovery."""
 import json
 import os
+import re
+import time
 import unittest
 from typing import Any
 
@@ -11,24 +13,28 @@ from support.ha_status import HaStatus
 from support.rest import ApiError, Rest
 from support.skips import require_root
 from support.testbed import Testbed
+from support.testbed_guests import LIMIT_S, Container, Vm, run_task
 from support.wait import wait_for, wait_for_api
 
 VM, COLD = 500, 501  # the first runs; the second never starts, and has every kind of volume
-JOB, COLD_JOB = f"{VM}-0", f"{COLD}-0"
+TEMPLATE, CT = 502, 600  # VM is a linked clone of the template
+JOB, COLD_JOB, CT_JOB = f"{VM}-0", f"{COLD}-0", f"{CT}-0"
 NEVER = "2200-01-01"  # a new job runs once; after that only the tests start runs
-LIMIT_S = 120
 DATA = ("virtio1", "virtio2")
 # Writes a counter to the first data disk and then to the second, and random blocks between them.
-LOAD = """n=0; while [ ! -e /run/stop ]; do n=$((n+1))
-for d in b c; do printf %09d $n | dd of=/dev/vd$d conv=fsync 2>/dev/null
-dd if=/dev/urandom of=/dev/vd$d bs=4k count=2 seek=$((RANDOM % 2000 + 1)) conv=fsync 2>/dev/null; done
-echo $n >/run/count; done; sync; rm /run/stop"""
+VM_WRITES = """for d in b c; do printf %09d $n | dd of=/dev/vd$d conv=fsync
+dd if=/dev/urandom of=/dev/vd$d bs=4k count=2 seek=$((RANDOM % 2000 + 1)) conv=fsync; done"""
+# The same for the two volumes of the container.
+CT_WRITES = """for d in /count /data/count; do printf %09d $n | dd of=$d conv=notrunc,fsync
+dd if=/dev/urandom of=$d-noise bs=4k count=$((RANDOM % 50 + 1)) conv=fsync; done; sleep 0.01"""
 
 
 class Replication(HaStatus, unittest.TestCase):
     SID = f"vm:{VM}"
     TIMEOUT_S = LIMIT_S
     testbed: Testbed
+    vm: Vm
+    ct: Container
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -38,13 +44,22 @@ class Replication(HaStatus, unittest.TestCase):
         cls.testbed.make_cluster()
         guests.make_images(None, None)
         rest = cls.testbed.rest(1)
-        rest.post("/storage", storage="local", type="dir", path="/srv/local", content="images,rootdir,import")
+        rest.post("/storage", storage="local", type="dir", path="/srv/local", content="images,rootdir,import,vztmpl")
         rest.wait(rest.upload("n1", "local", "import", guests.DISK, lambda *_: None))
-        rest.wait(rest.post("/nodes/n1/qemu", vmid=VM, memory=128, agent="1", machine="q35", ostype="l26",
+        rest.wait(rest.post("/nodes/n1/qemu", vmid=TEMPLATE, memory=128, agent="1", machine="q35", ostype="l26",
                             serial0="socket", boot="order=virtio0",
                             virtio0=f"local:0,import-from=local:import/{os.path.basename(guests.DISK)},format=qcow2",
-                            virtio1="local:0.0625,format=qcow2", virtio2="local:0.0625,format=qcow2"), LIMIT_S)
-        rest.wait(rest.post(f"/nodes/n1/qemu/{VM}/status/start"), LIMIT_S)
+                            virtio1="local:0.0625,format=qcow2"), LIMIT_S)
+        cls.testbed.exec(1, "qemu-io", "-c", "write -P 7 9M 1M", f"/srv/local/images/{TEMPLATE}/vm-{TEMPLATE}-disk-1.qcow2")
+        run_task(rest, 1, f"qemu/{TEMPLATE}/template")
+        run_task(rest, 1, f"qemu/{TEMPLATE}/clone", newid=VM)
+        run_task(rest, 1, f"qemu/{VM}/config", virtio2="local:0.0625,format=raw")
+        cls.vm, cls.ct = Vm(cls.testbed, VM, VM_WRITES), Container(cls.testbed, CT, CT_WRITES)
+        cls.vm.task(1, "status/start")
+        rest.wait(rest.upload("n1", "local", "vztmpl", guests.TEMPLATE, lambda *_: None))
+        run_task(rest, 1, "lxc", vmid=CT, memory=64, swap=0, ostype="unmanaged", rootfs="local:0.0625",
+                 mp0="local:0.0625,mp=/data", mp1="local:0,mp=/folder",
+                 ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}")
         rest.wait(rest.post("/nodes/n1/qemu", vmid=COLD, memory=128, machine="q35", bios="ovmf", efidisk0="local:1",
                             tpmstate0="local:1,version=v2.0", ide2="local:cloudinit", scsi0="local:0.0625,format=qcow2",
                             scsi1="local:0.0625,format=raw", scsi2="local:0.0625,format=qcow2,replicate=0"), LIMIT_S)
@@ -99,23 +114,29 @@ class Replication(HaStatus, unittest.TestCase):
         self.assertIn(text, str(caught.exception))
 
     def task(self, node: int, vmid: int, path: str, **params: Any) -> str:
-        """Runs a task of a guest and returns its log."""
-        upid = self.rest().post(f"/nodes/n{node}/qemu/{vmid}/{path}", **params)
+        return Vm(self.testbed, vmid, "").task(node, path, **params)
 
-        def log() -> str:
-            return "\n".join(line["t"] for line in self.rest().get(f"/nodes/n{node}/tasks/{upid}/log", limit=500))
-        try:
-            self.rest().wait(upid, LIMIT_S)
-        except Exception as error:
-            raise AssertionError(log()) from error
-        return log()
+    def create_job(self, node: int, vmid: int, target: int, **params: Any) -> str:
+        """Waits for the first run, and returns its log."""
+        self.rest().post("/cluster/replication", id=f"{vmid}-0", type="local", target=f"n{target}", schedule=NEVER, **params)
+        self.assertEqual(self.wait_idle(node, f"{vmid}-0")["state"], "ok", self.log(node, f"{vmid}-0"))
+        return self.log(node, f"{vmid}-0")
+
+    def sent_mib(self, log: str, drive: str) -> float:
+        return float(re.findall(rf"{drive}: sent ([0-9.]+) MiB", log)[0])
+
+    def remove_guest(self, node: int, path: str) -> None:
+        self.rest().wait(self.rest().delete(f"/nodes/n{node}/{path}"))
+        wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
 
     # --- disks ---
 
     def path(self, vmid: int, drive: str) -> str:
         node = next(row["node"] for row in self.rest().get("/cluster/resources", type="vm") if row["vmid"] == vmid)
-        volid = wait_for_api("the configuration", LIMIT_S, lambda: self.rest().get(f"/nodes/{node}/qemu/{vmid}/config"))[drive]
-        return "/srv/local/images/" + volid.split(",")[0].split(":")[1]
+        kind = "lxc" if vmid == CT else "qemu"
+        config = f"/nodes/{node}/{kind}/{vmid}/config"
+        volid = wait_for_api("the configuration", LIMIT_S, lambda: self.rest().get(config))[drive]
+        return f"/srv/local/images/{vmid}/" + volid.split(",")[0].split("/")[-1]
 
     def on_disks(self, node: int, script: str, paths: list[str]) -> list[str]:
         """Runs the script for each disk, with its raw content on standard input."""
@@ -135,28 +156,6 @@ class Replication(HaStatus, unittest.TestCase):
 
     # --- the running guest ---
 
-    def start_inside(self, node: int, script: str) -> int:
-        def start() -> dict[str, int]:
-            return self.rest().post(f"/nodes/n{node}/qemu/{VM}/agent/exec", command=["sh", "-c", script])
-        return wait_for_api("the guest agent", 3 * LIMIT_S, start, 0.3)["pid"]
-
-    def inside(self, node: int, script: str) -> str:
-        pid = self.start_inside(node, script)
-
-        def ended() -> dict[str, Any] | None:
-            state = self.rest().get(f"/nodes/n{node}/qemu/{VM}/agent/exec-status", pid=pid)
-            return state if state["exited"] else None
-        state = wait_for_api("the command in the guest", LIMIT_S, ended, 0.1)
-        self.assertEqual(state["exitcode"], 0, state)
-        return state.get("out-data", "")
-
-    def start_load(self, node: int) -> None:
-        self.start_inside(node, LOAD)
-        self.inside(node, "rm -f /run/count; while [ ! -e /run/count ]; do sleep 0.1; done")
-
-    def stop_load(self, node: int) -> None:
-        self.inside(node, "touch /run/stop; while [ -e /run/stop ]; do sleep 0.1; done")
-
     def assert_one_instant(self, node: int) -> int:
         first, second = map(int, self.on_disks(node, "head -c 9; echo", [self.path(VM, drive) for drive in DATA]))
         self.assertIn(first - second, (0, 1), "the disks are from different moments")
@@ -170,31 +169,46 @@ class Replication(HaStatus, unittest.TestCase):
 
     def test_1_bad_jobs_are_refused(self) -> None:
         rest = self.rest()
-        for text, params in (("does not exist", {"id": "999-0", "target": "n2"}),
+        self.task(1, COLD, "config", scsi3="local:0.001,format=vmdk")
+        run_task(rest, 1, "qemu", vmid=503)
+        for text, params in (("belongs to a template", {"id": f"{TEMPLATE}-0", "target": "n2"}),
+                             ("is a vmdk image", {"id": COLD_JOB, "target": "n2"}),
+                             ("is a folder", {"id": CT_JOB, "target": "n2"}),
+                             ("has no local disk", {"id": "503-0", "target": "n2"}),
+                             ("does not exist", {"id": "999-0", "target": "n2"}),
                              ("choose another target", {"id": JOB, "target": "n1"}),
                              ("not in the cluster", {"id": JOB, "target": "n9"}),
                              ("schedule", {"id": JOB, "target": "n2", "schedule": "25:00"})):
             self.refused(text, rest.post, "/cluster/replication", type="local", **params)
         self.refused("no such replication job", rest.get, f"/cluster/replication/{JOB}")
         self.assertEqual(rest.get("/cluster/replication"), [])
+        for path, name in ((f"qemu/{COLD}", "scsi3"), (f"lxc/{CT}", "mp1")):
+            rest.put(f"/nodes/n1/{path}/config", delete=name)
+            rest.put(f"/nodes/n1/{path}/config", delete="unused0")
 
     def test_2_a_stopped_guest(self) -> None:
         drives = ("scsi0", "scsi1", "efidisk0", "tpmstate0", "ide2")
         paths = [self.path(COLD, drive) for drive in drives]
         for number, path in enumerate(paths):
             self.write(1, path, 10 + number)
+        self.testbed.exec(1, "qemu-io", "-f", "raw", "-c", "write -P 5 1M 6M", paths[1])
         self.testbed.exec(1, "truncate", "-s", "12345", paths[3])  # swtpm does not keep whole sectors
-        self.testbed.atoll(1, "replication", "create", "--id", COLD_JOB, "--target", "n2", "--schedule", NEVER)
+        began = time.monotonic()
+        self.testbed.atoll(1, "replication", "create", "--id", COLD_JOB, "--target", "n2", "--schedule", NEVER, "--rate", "2")
         self.refused("already replicates", self.rest().post, "/cluster/replication", id=f"{COLD}-1", target="n2")
         self.assertEqual(self.wait_idle(1, COLD_JOB)["state"], "ok", self.log(1, COLD_JOB))
+        self.assertGreater(time.monotonic() - began, 2, "6 MiB at 2 MB/s")
+        self.rest().put(f"/cluster/replication/{COLD_JOB}", delete="rate")
         self.assertEqual(self.sums(2, paths), self.sums(1, paths))
         self.assertNotIn(os.path.basename(self.path(COLD, "scsi2")), self.files(2, COLD))
         self.assertEqual(self.rest().get("/cluster/check")["findings"], [])
 
         for number, path in enumerate(paths[:2]):
             self.write(1, path, 11 + number)
+        self.testbed.exec(1, "fallocate", "--punch-hole", "-o", "2M", "-l", "1M", paths[1])
         log = self.replicate(1, COLD_JOB)
-        for line in ("scsi0: incremental", "scsi1: full", "tpmstate0: unchanged"):
+        self.assertLess(self.sent_mib(log, "scsi1"), 1)
+        for line in ("scsi0: incremental", "scsi1: incremental", "tpmstate0: unchanged"):
             self.assertIn(line, log)
         self.assertEqual(self.sums(2, paths), self.sums(1, paths))
 
@@ -235,7 +249,7 @@ class Replication(HaStatus, unittest.TestCase):
         self.replicate(2, COLD_JOB)
         self.assertEqual(self.sums(1, paths), self.sums(2, paths))
 
-    def test_4_an_offline_migration_and_the_removal_of_the_guest(self) -> None:
+    def test_4_an_offline_migration_a_rollback_and_the_removal_of_the_guest(self) -> None:
         paths = [self.path(COLD, drive) for drive in ("scsi0", "scsi1", "tpmstate0")]
         self.write(2, paths[0], 40)
         wanted = self.sums(2, paths)
@@ -246,14 +260,22 @@ class Replication(HaStatus, unittest.TestCase):
         self.assertIn("scsi0: incremental", self.replicate(1, COLD_JOB))
         self.assertEqual(self.sums(2, paths), self.sums(1, paths))
 
-        self.rest().wait(self.rest().delete(f"/nodes/n1/qemu/{COLD}"))
-        wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
+        self.task(1, COLD, "config", delete="scsi1,tpmstate0,efidisk0", bios="seabios")  # only qcow2 has snapshots
+        self.task(1, COLD, "snapshot", snapname="before")
+        wanted = self.sums(1, paths[:1])
+        self.write(1, paths[0], 42)
+        self.replicate(1, COLD_JOB)
+        self.assertNotEqual(self.sums(2, paths[:1]), wanted)
+        self.task(1, COLD, "snapshot/before/rollback")
+        self.assertIn("scsi0: full", self.replicate(1, COLD_JOB))
+        self.assertEqual(self.sums(2, paths[:1]), wanted)
+
+        self.remove_guest(1, f"qemu/{COLD}")
         self.assertEqual(self.files(2, COLD), [])
 
     def test_5_a_guest_under_write_load(self) -> None:
-        self.start_load(1)
-        self.rest().post("/cluster/replication", id=JOB, type="local", target="n2", schedule=NEVER)
-        self.assertEqual(self.wait_idle(1, JOB)["state"], "ok", self.log(1, JOB))
+        self.vm.start_load(1)
+        self.create_job(1, VM, 2)
         first = self.assert_one_instant(2)
         self.rest().put(f"/cluster/replication/{JOB}", disable=1)  # no retry must come in between
         self.arm(1, "replica-copying")
@@ -262,7 +284,7 @@ class Replication(HaStatus, unittest.TestCase):
         self.assertIn("virtio1: incremental", self.replicate(1, JOB))
         self.assertGreater(self.assert_one_instant(2), first)
         self.rest().put(f"/cluster/replication/{JOB}", delete="disable")
-        self.stop_load(1)
+        self.vm.stop_load(1)
         self.assertNotIn("full", self.replicate(1, JOB))
         self.assert_exact(1, 2)
         done = self.testbed.atoll(2, "replication", "recover", JOB, "--node", "n2", check=False)
@@ -270,28 +292,89 @@ class Replication(HaStatus, unittest.TestCase):
         self.assertNotEqual(done.returncode, 0)
 
     def test_6_a_live_migration_sends_the_difference(self) -> None:
-        self.start_load(1)
+        self.vm.start_load(1)
         log = self.task(1, VM, "migrate", target="n2", online=1)
         self.assertIn("virtio1: incremental", log)
         self.assertNotIn("full transfer", log)
         self.assert_one_instant(1)
-        self.stop_load(2)
+        self.vm.stop_load(2)
         self.wait_direction(JOB, 2, 1)
         # n1 has all writes up to the handover, so the disks differ if n2 missed one of them.
         self.assertNotIn("full", self.replicate(2, JOB))
         self.assert_exact(2, 1)
 
-    def test_7_high_availability_starts_the_replica(self) -> None:
+        # A start loses the bitmap of the raw disk. The replica of the linked clone no longer needs the template.
+        self.rest().wait(self.rest().delete(f"/nodes/n1/qemu/{TEMPLATE}"))
+        self.vm.task(2, "status/stop")
+        self.vm.task(2, "status/start")
+        self.vm.start_load(2)
+        self.assertIn("virtio2: incremental transfer, by comparing digests", self.replicate(2, JOB))
+        self.assert_one_instant(1)
+        self.vm.stop_load(2)
+        self.assertNotIn("digests", self.replicate(2, JOB))
+        self.assert_exact(2, 1)
+
+    def counts(self, node: int) -> list[int]:
+        """Reads the counters from the container's images, whose file systems must be clean."""
+        counts = []
+        for path in (self.path(CT, "rootfs"), self.path(CT, "mp0")):
+            self.assertNotIn("needs_recovery", self.testbed.exec(node, "dumpe2fs", "-h", path).stdout)
+            self.testbed.exec(node, "e2fsck", "-fn", path)
+            counts.append(int(self.testbed.exec(node, "debugfs", "-R", "cat count", path).stdout))
+        self.assertIn(counts[0] - counts[1], (0, 1), "the volumes are from different moments")
+        return counts
+
+    def test_7_a_container_is_replicated_and_migrates(self) -> None:
+        self.ct.task(1, "status/start")
+        self.ct.run(1, "dd if=/dev/urandom of=/data/large bs=1M count=20")
+        self.ct.start_load(1)
+        self.assertGreater(self.sent_mib(self.create_job(1, CT, 2), "mp0"), 20)
+        first = self.counts(2)
+        self.rest().put(f"/cluster/replication/{CT_JOB}", disable=1)  # no retry must come in between
+        self.addCleanup(self.thaw_container)
+        self.arm(1, "replica-frozen")
+        self.replicate(1, CT_JOB, fails=True)
+        self.ct.run(1, "touch /thawed /data/thawed")
+        self.assertEqual(self.counts(2), first)
+        self.ct.stop_load(1)
+        self.assertLess(self.sent_mib(self.replicate(1, CT_JOB), "mp0"), 15)
+        self.assertGreater(self.counts(2), first)
+        self.rest().put(f"/cluster/replication/{CT_JOB}", delete="disable")
+
+        sums = self.ct.run(1, "echo last >/data/last; sha256sum /count* /data/[cl]a* /data/count*")
+        self.assertLess(self.sent_mib(self.ct.task(1, "migrate", target="n2", restart=1), "mp0"), 15)
+        self.assertEqual(self.ct.run(2, "sha256sum /count* /data/[cl]a* /data/count*"), sums)
+        self.wait_direction(CT_JOB, 2, 1)
+        self.ct.task(2, "status/stop")
+        self.assertNotIn("full", self.replicate(2, CT_JOB))
+        paths = [self.path(CT, "rootfs"), self.path(CT, "mp0")]
+        self.assertEqual(self.sums(1, paths), self.sums(2, paths))
+        self.assertIn("mp0: unchanged", self.replicate(2, CT_JOB))
+        self.testbed.atoll(1, "replication", "recover", CT_JOB, "--node", "n1")
+        self.assertEqual(self.ct.run(1, "cat /data/last"), "last\n")
+        self.wait_direction(CT_JOB, 1, 2)
+        self.replicate(1, CT_JOB)
+        self.ct.task(1, "migrate", target="n2", restart=1)
+        self.wait_direction(CT_JOB, 2, 1)
+        self.rest().delete(f"/cluster/replication/{CT_JOB}", force=1)
+
+    def thaw_container(self) -> None:
+        """A frozen file system would outlive the testbed."""
+        folder = f"/proc/[0-9]*/root{self.testbed.node(1).run_dir}/lxc/{CT}"
+        script = f"for slot in {folder}/rootfs {folder}/mp0; do fsfreeze -u $slot; done"
+        self.testbed.exec(1, "sh", "-c", script, check=False)
+
+    def test_8_high_availability_starts_the_replica(self) -> None:
         self.testbed.atoll(3, "ha", "add", self.SID)
         self.wait_state("started")
         self.wait_nodes_online(3, LIMIT_S)
-        self.inside(2, "printf replicated | dd of=/dev/vdb conv=fsync")
+        self.vm.run(2, "printf replicated | dd of=/dev/vdb conv=fsync")
         self.replicate(2, JOB)
-        self.inside(2, "printf lost...... | dd of=/dev/vdb conv=fsync")
+        self.vm.run(2, "printf lost...... | dd of=/dev/vdb conv=fsync")
         self.testbed.power_off(2)
         wait_for_api("the failover", LIMIT_S, lambda: (self.resource_row() or {}).get("node") == "n1")
-        self.assertEqual(self.inside(1, "head -c 10 /dev/vdb"), "replicated")
-        self.inside(1, "printf newer..... | dd of=/dev/vdb conv=fsync")
+        self.assertEqual(self.vm.run(1, "head -c 10 /dev/vdb"), "replicated")
+        self.vm.run(1, "printf newer..... | dd of=/dev/vdb conv=fsync")
         self.wait_direction(JOB, 1, 2)
         self.replicate(1, JOB, fails=True)
         self.assertIn("node 'n2'", self.status(1, JOB)["error"])
@@ -303,7 +386,7 @@ class Replication(HaStatus, unittest.TestCase):
         self.assertEqual(self.on_disks(2, "head -c 10", [self.path(VM, DATA[0])]), ["newer....."])
         self.assert_exact(1, 2)
 
-    def test_8_the_removal_of_a_job(self) -> None:
+    def test_9_the_removal_of_a_job(self) -> None:
         self.testbed.atoll(1, "replication", "delete", JOB)
         wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
         self.assertEqual(self.files(2, VM), [])

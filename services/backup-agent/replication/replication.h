@@ -29,10 +29,10 @@ struct backup_replication_view {
 ATL_MUST_CHECK enum atl_code backup_replication_view_read(struct backup_agent *agent, struct atl_arena *arena,
                                                           struct backup_replication_view *ret_view,
                                                           struct atl_error *err);
-/* Both return NULL if there is no such guest; the second also for a container. */
+/* Both return NULL if there is no such guest. */
 const struct backup_replication_guest *backup_replication_guest(const struct backup_replication_view *view,
                                                                 uint32_t vmid);
-const char *backup_replication_vm_node(const struct backup_replication_view *view, uint32_t vmid);
+const char *backup_replication_guest_node(const struct backup_replication_view *view, uint32_t vmid);
 bool backup_replication_is_member(const struct backup_replication_view *view, const char *node);
 /* Returns the node that runs the job: that of the guest, or one that cleans up after a deleted guest. */
 const char *backup_replication_runner(const struct backup_replication_view *view,

@@ -113,10 +113,6 @@ static enum atl_code create_job(struct atl_request *request, const ProtobufCMess
     const struct backup_replication_guest *guest = backup_replication_guest(&view, vmid);
     if (guest == NULL)
         return atl_fail(err, ATL_E_INVALID, "id", "guest %" PRIu32 " does not exist", vmid);
-    if (!guest->is_vm)
-        return atl_fail(
-            err, ATL_E_INVALID, "id",
-            "guest %" PRIu32 " is a container, and no storage can track the changes of its volumes", vmid);
     if (!backup_replication_is_member(&view, params->target))
         return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", params->target);
     code = backup_replication_add(&view.config, params, guest->node, err);
@@ -172,9 +168,47 @@ static void begin_edit(struct atl_request *request, const ProtobufCMessage *inpu
     atl_edit_begin(agent->edits, &edit);
 }
 
+struct create_op {
+    struct atl_request *request;
+    const Atoll__Replication__V1__CreateJobRequest *params;
+    struct backup_replication *replication;
+};
+
+/* If the guest's node cannot answer, the first run reports the obstacle. */
+static void on_guest_checked(const struct atl_reply *answer, void *user)
+{
+    const struct create_op *op = user;
+    const Atoll__Replication__V1__CheckGuestReply *reply = (const void *)answer->output;
+    struct atl_error error = {0};
+    if (answer->code != ATL_OK || reply->obstacle == NULL) {
+        begin_edit(op->request, &op->params->base, op->replication, create_job);
+        return;
+    }
+    (void)atl_fail(&error, ATL_E_INVALID, "id", "cannot replicate guest %lu: %s",
+                   strtoul(op->params->id, NULL, 10), reply->obstacle);
+    atl_request_fail(op->request, &error, NULL);
+}
+
 static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    begin_edit(request, input, user, create_job);
+    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    struct create_op *op = atl_arena_new(atl_request_arena(request), struct create_op);
+    Atoll__Replication__V1__CheckGuestRequest query = pb_replication_check_guest_request();
+    struct backup_replication_view view;
+    const char *node = NULL;
+    *op = (struct create_op){request, (const void *)input, user};
+    query.vmid = (uint32_t)strtoul(op->params->id, NULL, 10);
+    if (require(agent, request, op->params->id, "VM.Replicate", NULL) == ATL_OK &&
+        backup_replication_view_read(agent, atl_request_arena(request), &view, NULL) == ATL_OK)
+        node = backup_replication_guest_node(&view, query.vmid);
+    if (node == NULL) { /* create_job() reports the error */
+        begin_edit(request, input, user, create_job);
+        return;
+    }
+    const struct atl_call_options options = {.deadline = 5 * ATL_SECOND,
+                                             .node = strcmp(node, agent->node) != 0 ? node : NULL};
+    (void)atl_bus_call(agent->bus, &atl_rpc_replication_v1_ReplicaRuns_Check, &query.base, &options,
+                       on_guest_checked, op);
 }
 
 static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)

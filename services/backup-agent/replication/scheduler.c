@@ -176,8 +176,6 @@ static void poll_run(struct backup_replication_run *run)
 static char *find_obstacle(const struct backup_replication_view *view,
                            const struct backup_replication_job *job)
 {
-    if (backup_replication_vm_node(view, job->vmid) == NULL)
-        return atl_arena_strdup(view->arena, "containers cannot be replicated");
     if (strcmp(job->section->target, view->agent->node) == 0)
         return atl_arena_strdup(view->arena, "the guest is on the target node");
     if (!backup_replication_is_member(view, job->section->target))
@@ -292,7 +290,7 @@ static void check_record(const char *path, const struct atl_file *file, void *us
 {
     struct repair *repair = user;
     uint32_t vmid = (uint32_t)strtoul(path + strlen(ATL_REPLICA_RECORDS), NULL, 10);
-    if (backup_replication_vm_node(repair->view, vmid) == NULL)
+    if (backup_replication_guest_node(repair->view, vmid) == NULL)
         delete_file(repair, file);
 }
 

@@ -56,10 +56,10 @@ const struct backup_replication_guest *backup_replication_guest(const struct bac
     return view->guest_count > 0 ? bsearch(&key, view->guests, view->guest_count, sizeof key, by_vmid) : NULL;
 }
 
-const char *backup_replication_vm_node(const struct backup_replication_view *view, uint32_t vmid)
+const char *backup_replication_guest_node(const struct backup_replication_view *view, uint32_t vmid)
 {
     const struct backup_replication_guest *guest = backup_replication_guest(view, vmid);
-    return guest != NULL && guest->is_vm ? guest->node : NULL;
+    return guest != NULL ? guest->node : NULL;
 }
 
 bool backup_replication_is_member(const struct backup_replication_view *view, const char *node)

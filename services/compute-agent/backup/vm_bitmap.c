@@ -3,7 +3,7 @@
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
-#include "backup/vm_json.h"
+#include "vm/json.h"
 
 /* A bitmap that was in use when QEMU or the host died lacks changes. */
 static bool is_reliable(struct json_object *bitmap)

@@ -16,10 +16,10 @@
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
-#include "backup/vm_json.h"
 #include "guest/crash.h"
 #include "move/move.h"
 #include "vm/bitmaps.h"
+#include "vm/json.h"
 
 /* The name of each node is one of these, followed by the name of the disk's node. */
 #define SCRATCH     "bks-"
@@ -30,7 +30,7 @@
 
 #define QUERY_NODES "{\"execute\":\"query-named-block-nodes\",\"arguments\":{\"flat\":true}}"
 
-enum { FDSET = 7100, GRANULARITY = 4 << 20, ARGUMENTS_MAX = 1024, REMOVE_TRIES = 600 };
+enum { FDSET = 7100, ARGUMENTS_MAX = 1024, REMOVE_TRIES = 600 };
 
 /* The arguments are JSON with ' in place of ". */
 __attribute__((format(printf, 4, 5))) static enum atl_code run(struct compute_vm_task *worker,
@@ -180,7 +180,7 @@ static enum atl_code add_bitmaps(struct compute_vm_task *worker, const struct co
     struct atl_error error = {0};
     if (run(worker, &error, "block-dirty-bitmap-add",
             "{'node':'%s','name':'%s','granularity':%d,'persistent':%s}", source->node,
-            compute_vm_new_bitmap(worker, source), GRANULARITY,
+            compute_vm_new_bitmap(worker, source), COMPUTE_BITMAP_GRANULARITY,
             strcmp(source->format, "qcow2") == 0 ? "true" : "false") != ATL_OK)
         atl_task_warn(worker->task, "%s: the next backup reads the whole disk: %s", source->disk->name,
                       error.text);
@@ -188,7 +188,7 @@ static enum atl_code add_bitmaps(struct compute_vm_task *worker, const struct co
         return ATL_OK;
     enum atl_code code = run(worker, err, "block-dirty-bitmap-add",
                              "{'node':'" VIEW "%s','name':'" CHANGES "','granularity':%d,'disabled':true}",
-                             source->node, GRANULARITY);
+                             source->node, COMPUTE_BITMAP_GRANULARITY);
     if (code == ATL_OK)
         code = run(worker, err, "block-dirty-bitmap-merge",
                    "{'node':'" VIEW "%s','target':'" CHANGES "','bitmaps':[{'node':'%s','name':'%s'}]}",

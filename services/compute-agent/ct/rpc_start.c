@@ -14,6 +14,7 @@
 #include "core/ct/effect.h"
 #include "ct/ct.h"
 #include "io/log.h"
+#include "pure/replica_record.h"
 #include "tree/txn.h"
 
 struct compute_ct_start_op {
@@ -168,6 +169,15 @@ static void check_owner(struct compute_ct_start_op *start_op)
                        start_op);
 }
 
+/* High availability and migrations move only the configuration. The worker then completes the replica. */
+static bool has_replica_here(const struct compute_agent *compute, uint32_t vmid, struct atl_arena *arena)
+{
+    const struct atl_file *file = atl_tree_cache_get(compute->tree_cache, atl_replica_path(vmid, arena));
+    const Atoll__Replication__V1__Record *record =
+        file != NULL ? atl_replica_read(file->bytes, file->size, arena) : NULL;
+    return record != NULL && strcmp(record->owner, compute->options.node) != 0;
+}
+
 static void prepare_start(struct compute_ct_start_op *start_op)
 {
     struct compute_ct_module *module = start_op->module;
@@ -181,6 +191,8 @@ static void prepare_start(struct compute_ct_start_op *start_op)
         start_op->doc.now->config->debug = true;
     start_op->waiting = 1; /* held until all calls are sent */
     start_op->spec.hookscript = config->hookscript;
+    pb_lxc_task_spec_set_adopts(&start_op->spec,
+                                has_replica_here(module->compute, start_op->spec.vmid, arena));
     start_op->spec.notice = compute_ct_without_effect(config, arena);
     while (start_op->spec.notice[start_op->spec.n_notice] != NULL)
         start_op->spec.n_notice++;
@@ -204,7 +216,7 @@ static void prepare_start(struct compute_ct_start_op *start_op)
         compute_ct_links_down(config, start_op->spec.vmid, arena, start);
         start->mount = atl_arena_array(arena, Atoll__Lxc__V1__Mount *, plan.mount_count);
         for (size_t i = 0; i < plan.mount_count; i++)
-            if (!plan.mounts[i].by_liblxc)
+            if (!plan.mounts[i].by_liblxc && !start_op->spec.adopts)
                 find_volume(start_op, &plan.mounts[i]);
         check_owner(start_op);
         start_op->spec.start = start;

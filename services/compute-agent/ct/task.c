@@ -10,6 +10,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "compute.h"
 #include "core/ct/effect.h"
+#include "ct/replica_hooks.h"
 #include "guest/hook.h"
 #include "io/loop.h"
 
@@ -21,8 +22,8 @@ static bool is_task_stopped(void *user)
     return atl_task_stopped(worker->task);
 }
 
-enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, struct atl_task *task,
+                                            const uint8_t *spec, size_t size, struct atl_error *err)
 {
     *worker = (struct compute_ct_task){.task = task, .lock_fd = -1};
     ProtobufCAllocator allocator = atl_arena_allocator(&worker->arena);
@@ -40,10 +41,22 @@ enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_ta
     worker->driver = compute_ct_driver_find(worker->spec->driver);
     if (worker->driver == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "unknown driver '%s'", worker->spec->driver);
-    enum atl_code code = worker->driver->open(atl_task_run_dir(task), false, 0, &worker->host, err);
+    return worker->driver->open(atl_task_run_dir(task), false, 0, &worker->host, err);
+}
+
+enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err)
+{
+    enum atl_code code = compute_replica_interrupt_ct(worker, err);
     return code == ATL_OK
                ? compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err)
                : code;
+}
+
+enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
+                                   size_t size, struct atl_error *err)
+{
+    enum atl_code code = compute_ct_task_init_unlocked(worker, task, spec, size, err);
+    return code == ATL_OK ? compute_ct_task_lock(worker, err) : code;
 }
 
 void compute_ct_task_done(struct compute_ct_task *worker)

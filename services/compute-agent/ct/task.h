@@ -25,6 +25,11 @@ struct compute_ct_task {
 /* Parses the spec and acquires the container's local lock (waits up to 10 s). */
 ATL_MUST_CHECK enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task,
                                                   const uint8_t *spec, size_t size, struct atl_error *err);
+/* The two halves of compute_ct_task_init(). Closing worker->lock_fd releases the lock. */
+ATL_MUST_CHECK enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker,
+                                                           struct atl_task *task, const uint8_t *spec,
+                                                           size_t size, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err);
 void compute_ct_task_done(struct compute_ct_task *worker);
 
 /* Prepares `other` to read and write the file of a second container. It has no driver and no lock. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "ct/journal.h"
+#include "ct/replica_hooks.h"
 #include "guest/hook.h"
 
 enum { SHUTDOWN_S = 60 };
@@ -19,7 +20,8 @@ static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_ta
     return code;
 }
 
-/* Only for hook scripts and for drivers without a start program. Otherwise atoll-lxc-start is the worker. */
+/* Only for hook scripts, replicas and drivers without a start program. Otherwise atoll-lxc-start is the
+ * worker. */
 static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size_t size,
                                 struct atl_error *err)
 {
@@ -32,6 +34,8 @@ static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size
     }
     if (code == ATL_OK && worker.spec->error != NULL)
         code = atl_fail(err, ATL_E_STATE, NULL, "%s", worker.spec->error);
+    if (code == ATL_OK && worker.spec->adopts)
+        code = compute_replica_adopt_ct(&worker, err);
     if (code == ATL_OK)
         code = compute_ct_read_config(&worker, err);
     return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;

@@ -12,6 +12,8 @@
 #include "stream/stream.h"
 #include "vm/task.h"
 
+struct json_object;
+
 /* --- messages on the channel "control" --- */
 
 struct compute_move_link {
@@ -57,6 +59,10 @@ struct compute_move_state {
 /* Runs a QMP command and discards its result. arguments: a JSON object, or NULL. */
 ATL_MUST_CHECK enum atl_code compute_move_command(struct compute_vm_task *worker, const char *command,
                                                   const char *arguments, struct atl_error *err);
+/* The same with the result, which the caller puts. */
+ATL_MUST_CHECK enum atl_code compute_move_query(struct compute_vm_task *worker, const char *command,
+                                                const char *arguments, struct json_object **ret_value,
+                                                struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_move_capability(struct compute_vm_task *worker, const char *name,
                                                      bool on, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_move_state(struct compute_vm_task *worker,
@@ -95,6 +101,19 @@ ATL_MUST_CHECK enum atl_code compute_move_retry(struct compute_vm_task *worker, 
                                                 atl_ns limit, struct atl_error *err);
 #define COMPUTE_MOVE_RETRY_TIME (600 * ATL_SECOND)
 #define COMPUTE_MOVE_FOREVER    INT64_MAX
+
+/* --- the dirty bitmaps of backups (vm_bitmaps.c) --- */
+
+/* On the source: copies the bitmaps that must travel, and lists them in `prepare`. limit_bytes_s 0: none. */
+void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct compute_move_input *input,
+                                uint64_t limit_bytes_s, Atoll__Qemu__V1__Prepare *prepare);
+/* On both nodes, before the memory moves: gives the copies their names in the stream. */
+ATL_MUST_CHECK enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
+                                                      const Atoll__Qemu__V1__Prepare *prepare,
+                                                      struct atl_error *err);
+/* On the target, before the guest resumes: turns the copies that have arrived into the bitmaps. */
+void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare);
+void compute_move_remove_bitmap_copies(struct compute_vm_task *worker);
 
 /* --- volumes --- */
 

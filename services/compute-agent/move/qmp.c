@@ -62,6 +62,17 @@ enum atl_code compute_move_command(struct compute_vm_task *worker, const char *c
     return run_qmp_command(worker, command, arguments, &json, &value, err);
 }
 
+enum atl_code compute_move_query(struct compute_vm_task *worker, const char *command, const char *arguments,
+                                 struct json_object **ret_value, struct atl_error *err)
+{
+    JSON_FREE_AT_EXIT struct json_object *json = NULL;
+    struct json_object *value = NULL;
+    enum atl_code code = run_qmp_command(worker, command, arguments, &json, &value, err);
+    if (code == ATL_OK)
+        *ret_value = json_object_get(value);
+    return code;
+}
+
 enum atl_code compute_move_capability(struct compute_vm_task *worker, const char *name, bool on,
                                       struct atl_error *err)
 {
@@ -245,6 +256,8 @@ enum atl_code compute_move_cancel(struct compute_vm_task *worker, struct atl_err
     }
     if (mirroring)
         atl_task_warn(worker->task, "a mirror job has not ended after its cancellation");
+    compute_move_remove_bitmap_copies(worker);
+    (void)!compute_move_capability(worker, "dirty-bitmaps", false, NULL); /* it has nothing left to send */
     return code;
 }
 

@@ -1,11 +1,28 @@
-/* The calls from the migration of VMs into replication (in replica/migrate.c). */
+/* The calls from the migration of guests into replication (in replica/). */
 #ifndef COMPUTE_MOVE_REPLICA_HOOKS_H
 #define COMPUTE_MOVE_REPLICA_HOOKS_H
 
+#include "ct/replica_hooks.h"
+#include "move/task_ct.h"
 #include "move/task_vm_source.h"
 #include "vm/replica_hooks.h"
 
-/* --- on the source, in this order --- */
+/* Stops a run of the guest, and lets none begin until the worker exits. */
+ATL_MUST_CHECK enum atl_code compute_replica_suspend_runs(struct compute_guest_task *guest,
+                                                          struct atl_error *err);
+
+/* --- containers: on the source, in this order --- */
+
+/* Moves the volumes that can use their replica from the copies to move_op->replicated. */
+ATL_MUST_CHECK enum atl_code compute_replica_plan_ct_move(struct compute_ct_move_op *move_op,
+                                                          struct atl_error *err);
+/* After the shutdown: updates the replica on the target, or removes it if the migration cannot use it. */
+ATL_MUST_CHECK enum atl_code compute_replica_update_for_ct_move(struct compute_ct_move_op *move_op,
+                                                                struct atl_error *err);
+/* After the handover: the old volumes become the replica. */
+void compute_replica_finish_ct_move(struct compute_ct_move_op *move_op);
+
+/* --- VMs: on the source, in this order --- */
 
 /* Stops a run of the guest, and sets `generation` of the volumes that can use their replica. */
 ATL_MUST_CHECK enum atl_code compute_replica_plan_move(struct compute_move_source *source,

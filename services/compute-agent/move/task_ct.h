@@ -2,6 +2,7 @@
 #ifndef COMPUTE_MOVE_TASK_CT_H
 #define COMPUTE_MOVE_TASK_CT_H
 
+#include "atoll/replication/v1/replica.pb-c.h"
 #include "core/move/ct.h"
 #include "ct/task.h"
 #include "move/handover.h"
@@ -16,6 +17,8 @@ struct compute_ct_move_op {
     uint64_t total_bytes; /* to copy */
     uint64_t done_bytes;
     bool was_running;
+    const char **replicated;                        /* volumes that use their replica; NULL-terminated */
+    const Atoll__Replication__V1__Replica *replica; /* their final state; NULL: none */
     /* Saved in the task's folder for recovery. */
     const char **keep; /* volumes with the guest's id that the target had before; NULL-terminated */
     const char *job;   /* current receive job on the target, or NULL */

@@ -4,6 +4,7 @@
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
+#include "core/vm/disks.h"
 #include "move/crash.h"
 #include "move/replica_hooks.h"
 #include "move/task_vm_source.h"
@@ -298,22 +299,32 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     return planned;
 }
 
+/* The replica of a linked clone has no base. */
+static char *describe_domain(struct compute_move_source *source, const char *xml)
+{
+    for (size_t i = 0; i < source->input.volume_count; i++)
+        if (source->input.volumes[i].generation != NULL &&
+            compute_volume_is_linked(source->input.volumes[i].volid))
+            return compute_move_xml_without_bases(xml, &source->worker.arena);
+    return atl_arena_strdup(&source->worker.arena, xml);
+}
+
 static enum atl_code prepare_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
-    Atoll__Qemu__V1__Prepare prepare = pb_qemu_prepare();
+    Atoll__Qemu__V1__Prepare *prepare = pb_qemu_prepare_new(&worker->arena);
     ATL_FREE_AT_EXIT char *xml = NULL;
     enum atl_code code = compute_replica_prepare_move(source, err);
     if (code != ATL_OK)
         return code;
-    message.prepare = &prepare;
-    prepare.moving =
+    source->prepare = message.prepare = prepare;
+    prepare->moving =
         atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moving *, source->input.volume_count + 1);
     for (size_t i = 0; i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->move != COMPUTE_MOVE_NONE)
-            prepare.moving[prepare.n_moving++] = describe_volume(source, volume);
+            prepare->moving[prepare->n_moving++] = describe_volume(source, volume);
         if (!volume->is_path && volume->generation == NULL)
             atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid,
                          volume->move == COMPUTE_MOVE_RECREATE ? "recreated"
@@ -321,12 +332,14 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     }
     if (source->input.running)
         code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
-    prepare.xml = xml;
-    prepare.rename = source->renames;
-    prepare.n_rename = source->rename_count;
-    pb_qemu_prepare_set_paused(&prepare, !source->was_running);
-    prepare.run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
-                                       worker->spec->vmid);
+    if (source->input.running && !is_remote(source))
+        compute_move_offer_bitmaps(worker, &source->input, compute_move_source_limit(source), prepare);
+    prepare->xml = xml != NULL ? describe_domain(source, xml) : NULL;
+    prepare->rename = source->renames;
+    prepare->n_rename = source->rename_count;
+    pb_qemu_prepare_set_paused(prepare, !source->was_running);
+    prepare->run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
+                                        worker->spec->vmid);
     if (code == ATL_OK)
         code = compute_move_send_message(&source->link, "prepare", &message, err);
     return code == ATL_OK ? compute_move_source_receive_message(source, "ready", false, &source->ready, err)

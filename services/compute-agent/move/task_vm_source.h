@@ -12,6 +12,7 @@ struct compute_move_source {
     struct compute_move_link link;
     struct compute_move_tunnel *ram;
     struct compute_move_tunnel *nbd;
+    const Atoll__Qemu__V1__Prepare *prepare;
     const Atoll__Qemu__V1__MigrationMessage *ready; /* lists the target's new volumes */
     struct compute_move_jobs jobs;                  /* running volume copies */
     bool was_running;                               /* neither stopped nor paused */

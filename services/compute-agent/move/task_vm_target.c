@@ -30,6 +30,7 @@ struct target {
     size_t moved_count;
     struct compute_move_jobs jobs; /* receive jobs of the storage-agent */
     bool started;                  /* this worker started a QEMU process */
+    bool takes_bitmaps;
     bool committed;
     bool may_own; /* the result of the handover is unknown */
 };
@@ -294,6 +295,8 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
         code = start_waiting(target, &machine, err);
     if (code == ATL_OK)
         code = export_disks(target, err);
+    target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&
+                            compute_move_map_bitmaps(worker, target->prepare, NULL) == ATL_OK;
     if (code == ATL_OK)
         code = compute_move_command(
             worker, "migrate-incoming",
@@ -345,6 +348,7 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_WAITING);
     message.moved = target->moved;
     message.n_moved = target->moved_count;
+    pb_qemu_migration_message_set_takes_bitmaps(&message, target->takes_bitmaps);
     return compute_move_send_message(&target->link, "ready", &message, err);
 }
 
@@ -448,6 +452,8 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
         code = compute_move_jobs_done(worker, &target->jobs, err);
     if (code == ATL_OK && running)
         compute_replica_track_arrival(worker, target->prepare);
+    if (code == ATL_OK && target->takes_bitmaps)
+        compute_move_accept_bitmaps(worker, target->prepare);
     if (code == ATL_OK) {
         compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
         atl_task_log(worker->task, "taking over the guest");

@@ -229,6 +229,10 @@ static enum atl_code start_memory(struct compute_move_source *source, struct atl
     enum atl_code code = open_tunnel(source, "ram", &source->ram, socket, err);
     if (code == ATL_OK) /* mirrors must end after the guest's last write and before its final state */
         code = compute_move_capability(worker, "pause-before-switchover", any_mirror(source), err);
+    if (code == ATL_OK && source->ready->takes_bitmaps)
+        code = compute_move_map_bitmaps(worker, source->prepare, err);
+    if (code == ATL_OK)
+        code = compute_move_capability(worker, "dirty-bitmaps", source->ready->takes_bitmaps, err);
     if (code == ATL_OK)
         code = set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err);
     if (code == ATL_OK)

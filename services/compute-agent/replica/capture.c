@@ -4,14 +4,13 @@
  * QEMU's backup jobs do the copying. They need neither its NBD server nor a job of libvirt. The bitmap of the
  * old generation keeps recording, so it stays valid until the record names the new one.
  */
-#include <errno.h>
-#include <fcntl.h>
 #include <json-c/json.h>
 #include <pwd.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/vm/backup.h"
+#include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/process.h"
@@ -20,8 +19,8 @@
 #define JOB_PREFIX   "replica-job-"
 #define IMAGE_PREFIX "replica-out-"
 
-/* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
-enum phase { IDLE = 'i', COPYING = 'c', PAUSED = 'p' };
+/* It records the writes during a comparison. The next run removes it as obsolete. */
+#define COMPARING COMPUTE_REPLICA_BITMAP "comparing"
 
 static const atl_ns poll_period = 25 * ATL_MS;
 static const atl_ns end_within = 60 * ATL_SECOND;
@@ -31,7 +30,7 @@ struct capture {
     struct compute_replica_sync *sync; /* NULL for a clean-up */
     struct compute_replica_monitor monitor;
     int lock;
-    enum phase phase;
+    enum compute_replica_phase phase;
     bool running;
     bool has_iothread; /* QEMU 7.2 can crash if the block graph changes while an iothread writes */
 };
@@ -80,13 +79,11 @@ static enum atl_code query(struct capture *capture, const char *command, const c
 
 /* --- pausing --- */
 
-static enum atl_code set_phase(struct capture *capture, enum phase phase, struct atl_error *err)
+static enum atl_code set_phase(struct capture *capture, enum compute_replica_phase phase,
+                               struct atl_error *err)
 {
-    const char letter = (char)phase;
     capture->phase = phase;
-    if (pwrite(capture->lock, &letter, 1, 0) != 1)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot write a lock file: %s", strerror(errno));
-    return ATL_OK;
+    return compute_replica_write_phase(capture->lock, phase, err);
 }
 
 static enum atl_code pause_guest(struct capture *capture, struct atl_error *err)
@@ -96,7 +93,7 @@ static enum atl_code pause_guest(struct capture *capture, struct atl_error *err)
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code != ATL_OK || state != COMPUTE_RUNNING)
         return code;
-    code = set_phase(capture, PAUSED, err);
+    code = set_phase(capture, COMPUTE_REPLICA_PAUSED, err);
     return code == ATL_OK ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : code;
 }
 
@@ -104,12 +101,12 @@ static enum atl_code resume_guest(struct capture *capture, struct atl_error *err
 {
     struct compute_vm_task *worker = capture->worker;
     enum compute_state state = COMPUTE_STOPPED;
-    if (capture->phase != PAUSED)
+    if (capture->phase != COMPUTE_REPLICA_PAUSED)
         return ATL_OK;
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK && state == COMPUTE_PAUSED)
         code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
-    return code == ATL_OK ? set_phase(capture, COPYING, err) : code;
+    return code == ATL_OK ? set_phase(capture, COMPUTE_REPLICA_COPYING, err) : code;
 }
 
 /* --- the jobs --- */
@@ -194,7 +191,7 @@ static enum atl_code end_jobs(struct capture *capture, bool completed, struct at
     enum atl_code resumed = resume_guest(capture, code == ATL_OK ? err : NULL);
     if (code != ATL_OK || resumed != ATL_OK)
         return code != ATL_OK ? code : resumed;
-    code = set_phase(capture, IDLE, err);
+    code = set_phase(capture, COMPUTE_REPLICA_IDLE, err);
     return code == ATL_OK && completed && jobs.error[0] != '\0' ? fail_job(&jobs, err) : code;
 }
 
@@ -204,36 +201,57 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
 {
     struct compute_vm_task *worker = capture->worker;
     enum compute_state state = COMPUTE_STOPPED;
-    char letter = IDLE;
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
     for (size_t i = 0; i < count; i++)
         capture->has_iothread = capture->has_iothread || drives[i].drive->iothread;
-    enum atl_code code = compute_replica_lock(worker, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
+    enum atl_code code =
+        compute_replica_lock(&worker->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
     if (code == ATL_OK)
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code != ATL_OK)
         return code;
     capture->running = state != COMPUTE_STOPPED && worker->driver->qmp != NULL;
-    capture->phase = pread(capture->lock, &letter, 1, 0) == 1 ? (enum phase)letter : IDLE;
+    capture->phase = compute_replica_read_phase(capture->lock);
     if (!capture->running)
-        return set_phase(capture, IDLE, err);
+        return set_phase(capture, COMPUTE_REPLICA_IDLE, err);
     code = compute_replica_open_monitor(&capture->monitor, worker, true, err);
-    return code == ATL_OK && capture->phase != IDLE ? end_jobs(capture, false, err) : code;
+    return code == ATL_OK && capture->phase != COMPUTE_REPLICA_IDLE ? end_jobs(capture, false, err) : code;
 }
 
 static enum atl_code open_image(struct capture *capture, const char *node, const char *format,
-                                const char *path, struct atl_error *err)
+                                const char *path, bool has_base, struct atl_error *err)
 {
     /* A staged image need not survive a crash. */
     bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
-    const char *arguments =
-        atl_arena_format(&capture->worker->arena,
-                         "{\"driver\":\"%s\",\"node-name\":\"%s\",\"cache\":{\"no-flush\":%s},%s"
-                         "\"file\":{\"driver\":\"file\",\"filename\":%s}}",
-                         format, node, is_staged ? "true" : "false",
-                         strcmp(format, "qcow2") == 0 ? "\"backing\":null," : "", quote(capture, path));
+    const char *arguments = atl_arena_format(
+        &capture->worker->arena,
+        "{\"driver\":\"%s\",\"node-name\":\"%s\",\"cache\":{\"no-flush\":%s},%s"
+        "\"file\":{\"driver\":\"file\",\"filename\":%s}}",
+        format, node, is_staged ? "true" : "false",
+        strcmp(format, "qcow2") == 0 && !has_base ? "\"backing\":null," : "", quote(capture, path));
     return compute_replica_command(&capture->monitor, "blockdev-add", arguments, NULL, err);
+}
+
+static bool is_reliable(struct json_object *bitmap)
+{
+    return strcmp(text_of(bitmap, "recording"), "true") == 0 &&
+           strcmp(text_of(bitmap, "inconsistent"), "true") != 0;
+}
+
+/* A running guest takes its bitmaps along with its memory; see move/vm_bitmaps.c. */
+static void list_carried(struct capture *capture, struct compute_replica_disk *disk,
+                         struct json_object *bitmaps)
+{
+    struct atl_arena *arena = &capture->worker->arena;
+    const char **names = atl_arena_array(arena, const char *, length_of(bitmaps) + 1);
+    size_t count = 0;
+    for (size_t i = 0; capture->sync->selected != NULL && !capture->running && i < length_of(bitmaps); i++) {
+        struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
+        if (compute_bitmap_is_backup(text_of(bitmap, "name")) && is_reliable(bitmap))
+            names[count++] = atl_arena_strdup(arena, text_of(bitmap, "name"));
+    }
+    disk->carried = count > 0 ? names : NULL;
 }
 
 static enum atl_code read_bitmaps(struct capture *capture, struct compute_replica_disk *disk,
@@ -252,12 +270,20 @@ static enum atl_code read_bitmaps(struct capture *capture, struct compute_replic
             code =
                 compute_replica_command(&capture->monitor, "block-dirty-bitmap-remove", arguments, NULL, err);
         } else if (strcmp(name, wanted) == 0) {
-            disk->has_bitmap = strcmp(text_of(bitmap, "recording"), "true") == 0 &&
-                               strcmp(text_of(bitmap, "inconsistent"), "true") != 0;
+            disk->has_bitmap = is_reliable(bitmap);
             disk->dirty_bytes = (uint64_t)json_object_get_int64(json_object_object_get(bitmap, "count"));
         }
     }
+    list_carried(capture, disk, bitmaps);
     return code;
+}
+
+/* QEMU describes a linked clone in JSON, if libvirt has named its base. The base's node lacks this path. */
+static bool has_path(struct capture *capture, struct json_object *node, const char *path)
+{
+    const char *file = text_of(node, "file");
+    return strcmp(file, path) == 0 ||
+           (strncmp(file, "json:", strlen("json:")) == 0 && strstr(file, quote(capture, path)) != NULL);
 }
 
 static enum atl_code find_node(struct capture *capture, struct compute_replica_disk *disk,
@@ -265,22 +291,12 @@ static enum atl_code find_node(struct capture *capture, struct compute_replica_d
 {
     for (size_t i = 0; i < length_of(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        if (strcmp(text_of(node, "drv"), disk->format) != 0 || strcmp(text_of(node, "file"), disk->path) != 0)
+        if (strcmp(text_of(node, "drv"), disk->format) != 0 || !has_path(capture, node, disk->path))
             continue;
         disk->node = atl_arena_strdup(&capture->worker->arena, text_of(node, "node-name"));
         return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
     }
     return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
-}
-
-static void read_stamp(struct capture *capture, struct compute_replica_disk *disk)
-{
-    struct stat file;
-    if ((!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY) && stat(disk->path, &file) == 0)
-        disk->stamp =
-            atl_arena_format(&capture->worker->arena, "%s:%ju:%jd:%jd.%09ld", capture->worker->spec->node,
-                             (uintmax_t)file.st_ino, (intmax_t)file.st_size, (intmax_t)file.st_mtim.tv_sec,
-                             file.st_mtim.tv_nsec);
 }
 
 /* Finds the node and the bitmap of each disk, and removes obsolete bitmaps. */
@@ -293,10 +309,11 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
         code = compute_replica_open_monitor(&capture->monitor, capture->worker, false, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++) {
         struct compute_replica_disk *disk = &sync->disks[i];
-        read_stamp(capture, disk);
+        if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
+            disk->stamp = compute_replica_stamp(sync->guest, disk->path);
         if (!capture->running && disk->writer == COMPUTE_REPLICA_QEMU)
             code = open_image(capture, atl_arena_format(&capture->worker->arena, "disk-%zu", i), disk->format,
-                              disk->path, err);
+                              disk->path, compute_volume_is_linked(disk->volid), err);
     }
     if (code == ATL_OK)
         code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &nodes, err);
@@ -314,28 +331,46 @@ static bool has_job(const struct compute_replica_disk *disk)
     return disk->image != NULL && disk->writer == COMPUTE_REPLICA_QEMU;
 }
 
+/* The job copies the blocks that the guest writes from now on, so the pass may read them in any state. */
+static enum atl_code compare_disk(struct capture *capture, struct compute_replica_disk *disk,
+                                  struct atl_error *err)
+{
+    ATL_CLEANUP(compute_replica_comparison_done) struct compute_replica_comparison comparison;
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    compute_guest_release_lock(&capture->worker->guest); /* this may take long; the capture lock suffices */
+    compute_replica_comparison_init(&comparison, capture->sync, disk);
+    enum atl_code code = compute_replica_stage(capture->sync, disk, err);
+    if (code != ATL_OK || disk->method != COMPUTE_REPLICA_COMPARE)
+        return code;
+    const char *arguments =
+        atl_arena_format(&capture->worker->arena, "{\"node\":\"%s\",\"name\":\"" COMPARING "\"}", disk->node);
+    code = compute_replica_command(&capture->monitor, "block-dirty-bitmap-add", arguments, NULL, err);
+    if (code == ATL_OK)
+        code = compute_replica_open_volume(disk, true, &fd, err);
+    if (code == ATL_OK)
+        code = compute_replica_comparison_begin(&comparison, err);
+    if (code == ATL_OK)
+        code = compute_replica_comparison_pass(&comparison, fd, err);
+    return code == ATL_OK ? compute_replica_comparison_finish(&comparison, err) : code;
+}
+
 static enum atl_code stage_disk(struct capture *capture, size_t index, struct atl_error *err)
 {
     struct compute_vm_task *worker = capture->worker;
     struct compute_replica_disk *disk = &capture->sync->disks[index];
-    const char *reason = NULL;
-    disk->method = compute_replica_choose(disk, &reason);
-    if (disk->method == COMPUTE_REPLICA_UNCHANGED) {
-        atl_task_log(worker->task, "%s: unchanged", disk->name);
+    compute_replica_choose_method(capture->sync, disk);
+    if (disk->method == COMPUTE_REPLICA_UNCHANGED)
         return ATL_OK;
-    }
-    if (disk->method == COMPUTE_REPLICA_WHOLE)
-        atl_task_log(worker->task, "%s: full transfer, because %s", disk->name, reason);
-    else
-        atl_task_log(worker->task, "%s: incremental transfer", disk->name);
-    enum atl_code code = compute_replica_stage(capture->sync, disk, err);
+    enum atl_code code = disk->method == COMPUTE_REPLICA_COMPARE
+                             ? compare_disk(capture, disk, err)
+                             : compute_replica_stage(capture->sync, disk, err);
     if (code != ATL_OK || !has_job(disk))
         return code;
     const struct passwd *user = capture->running ? getpwnam(worker->spec->qemu_user) : NULL;
     if (user != NULL)
         (void)!lchown(disk->image, user->pw_uid, (gid_t)-1); /* QEMU reports it if it has no access */
     return open_image(capture, atl_arena_format(&worker->arena, IMAGE_PREFIX "%zu", index), "qcow2",
-                      disk->image, err);
+                      disk->image, false, err);
 }
 
 static void add_actions(const struct capture *capture, size_t index, struct atl_buf *out)
@@ -353,6 +388,8 @@ static void add_actions(const struct capture *capture, size_t index, struct atl_
                    index, disk->node, index);
     if (disk->method == COMPUTE_REPLICA_WHOLE)
         atl_buf_text(out, "\"sync\":\"full\"}}");
+    else if (disk->method == COMPUTE_REPLICA_COMPARE)
+        atl_buf_text(out, "\"sync\":\"bitmap\",\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPARING "\"}}");
     else
         atl_buf_printf(out,
                        "\"sync\":\"bitmap\",\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPUTE_REPLICA_BITMAP
@@ -391,11 +428,29 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
     return code;
 }
 
+/* Call it after the last write to the staged images, which their bitmaps would record. */
+static void stage_bitmaps(struct capture *capture)
+{
+    struct atl_arena *arena = &capture->worker->arena;
+    for (size_t i = 0; i < capture->sync->disk_count; i++) {
+        const struct compute_replica_disk *disk = &capture->sync->disks[i];
+        for (const char **name = disk->carried; has_job(disk) && name != NULL && *name != NULL; name++) {
+            const struct compute_bitmap_copy copy = {
+                disk->node, *name, atl_arena_format(arena, IMAGE_PREFIX "%zu", i), *name, true};
+            struct atl_error error = {0};
+            if (compute_replica_command(&capture->monitor, "transaction",
+                                        compute_bitmap_copy_actions(&copy, arena), NULL, &error) != ATL_OK)
+                atl_task_log(capture->worker->task, "%s: the next backup reads the whole disk: %s",
+                             disk->name, error.text);
+        }
+    }
+}
+
 static enum atl_code copy_disks(struct capture *capture, struct atl_error *err)
 {
     struct compute_vm_task *worker = capture->worker;
     size_t job_count = 0;
-    enum atl_code code = set_phase(capture, COPYING, err);
+    enum atl_code code = set_phase(capture, COMPUTE_REPLICA_COPYING, err);
     for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++)
         code = stage_disk(capture, i, err);
     if (code == ATL_OK && capture->running &&
@@ -413,12 +468,16 @@ static enum atl_code copy_disks(struct capture *capture, struct atl_error *err)
     compute_crash_at_step(worker->task, "replica-copying");
     if (code == ATL_OK)
         code = copy_files(capture, COMPUTE_REPLICA_NOBODY, err);
-    return code == ATL_OK ? wait_for_jobs(capture, job_count, err) : code;
+    if (code == ATL_OK)
+        code = wait_for_jobs(capture, job_count, err);
+    if (code == ATL_OK)
+        stage_bitmaps(capture);
+    return code;
 }
 
 enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct atl_error *err)
 {
-    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->worker, .sync = sync, .lock = -1};
+    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->vm, .sync = sync, .lock = -1};
     enum atl_code code = open_disks(&capture, err);
     if (code != ATL_OK)
         return code;
@@ -432,17 +491,8 @@ enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct 
 
 enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync, struct atl_error *err)
 {
-    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->worker, .sync = sync, .lock = -1};
+    CAPTURE_AT_EXIT struct capture capture = {.worker = sync->vm, .sync = sync, .lock = -1};
     return open_disks(&capture, err);
-}
-
-bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *path = compute_replica_lock_path(run_dir, vmid, COMPUTE_REPLICA_CAPTURE_LOCK, &arena);
-    char phase[2];
-    return atl_fs_read_text(path, phase, sizeof phase, NULL, NULL) == ATL_OK && phase[0] != '\0' &&
-           phase[0] != IDLE;
 }
 
 enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker, struct atl_error *err)

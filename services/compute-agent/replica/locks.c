@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "io/fs.h"
@@ -22,58 +23,64 @@ char *compute_replica_lock_path(const char *run_dir, uint32_t vmid, enum compute
     return atl_arena_format(arena, "%s/replica/%" PRIu32 ".%s", run_dir, vmid, names[lock]);
 }
 
-static const char *lock_path(struct compute_vm_task *worker, enum compute_replica_lock lock)
+void compute_replica_sleep(const struct compute_guest_task *guest, atl_ns time)
 {
-    return compute_replica_lock_path(atl_task_run_dir(worker->task), worker->spec->vmid, lock,
-                                     &worker->arena);
+    const struct timespec step = {.tv_sec = time / ATL_SECOND, .tv_nsec = time % ATL_SECOND};
+    if (!atl_task_stopped(guest->task))
+        (void)nanosleep(&step, NULL); /* a stop signal should end the sleep */
 }
 
-static enum atl_code fail_busy(const struct compute_vm_task *worker, struct atl_error *err)
+static const char *lock_path(struct compute_guest_task *guest, enum compute_replica_lock lock)
 {
-    return atl_fail(err, ATL_E_CONFLICT, NULL, "another task is using the replicas of VM %" PRIu32,
-                    worker->spec->vmid);
+    return compute_replica_lock_path(atl_task_run_dir(guest->task), guest->vmid, lock, guest->arena);
 }
 
-enum atl_code compute_replica_lock(struct compute_vm_task *worker, enum compute_replica_lock lock,
+static enum atl_code fail_busy(const struct compute_guest_task *guest, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_CONFLICT, NULL, "another task is using the replicas of guest %" PRIu32,
+                    guest->vmid);
+}
+
+enum atl_code compute_replica_lock(struct compute_guest_task *guest, enum compute_replica_lock lock,
                                    atl_ns wait, int *ret_fd, struct atl_error *err)
 {
     const struct flock whole = {.l_type = F_WRLCK};
-    const char *path = lock_path(worker, lock);
-    (void)mkdir(atl_arena_format(&worker->arena, "%s/replica", atl_task_run_dir(worker->task)), 0700);
+    const char *path = lock_path(guest, lock);
+    (void)mkdir(atl_arena_format(guest->arena, "%s/replica", atl_task_run_dir(guest->task)), 0700);
     ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
     for (atl_ns end = atl_clock_monotonic() + wait; fcntl(fd, F_SETLK, &whole) != 0;) {
-        if (atl_clock_monotonic() >= end || atl_task_stopped(worker->task))
-            return fail_busy(worker, err);
-        compute_vm_sleep(worker, poll_period);
+        if (atl_clock_monotonic() >= end || atl_task_stopped(guest->task))
+            return fail_busy(guest, err);
+        compute_replica_sleep(guest, poll_period);
     }
     *ret_fd = ATL_STEAL_FD(fd);
     return ATL_OK;
 }
 
 /* Returns the holder after at most `wait`, or 0 as soon as there is none. */
-static pid_t wait_for_release(struct compute_vm_task *worker, int fd, atl_ns wait)
+static pid_t wait_for_release(struct compute_guest_task *guest, int fd, atl_ns wait)
 {
-    for (atl_ns end = atl_clock_monotonic() + wait;; compute_vm_sleep(worker, poll_period)) {
+    for (atl_ns end = atl_clock_monotonic() + wait;; compute_replica_sleep(guest, poll_period)) {
         struct flock holder = {.l_type = F_WRLCK};
         if (fcntl(fd, F_GETLK, &holder) != 0 || holder.l_type == F_UNLCK)
             return 0;
-        if (atl_clock_monotonic() >= end || atl_task_stopped(worker->task))
+        if (atl_clock_monotonic() >= end || atl_task_stopped(guest->task))
             return holder.l_pid;
     }
 }
 
-enum atl_code compute_replica_evict(struct compute_vm_task *worker, enum compute_replica_lock lock,
+enum atl_code compute_replica_evict(struct compute_guest_task *guest, enum compute_replica_lock lock,
                                     atl_ns patience, struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int fd = open(lock_path(worker, lock), O_RDWR | O_NOFOLLOW | O_CLOEXEC);
-    pid_t holder = fd >= 0 ? wait_for_release(worker, fd, patience) : 0;
+    ATL_CLOSE_AT_EXIT int fd = open(lock_path(guest, lock), O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    pid_t holder = fd >= 0 ? wait_for_release(guest, fd, patience) : 0;
     if (holder <= 0)
         return ATL_OK;
-    atl_task_log(worker->task, "interrupting the replication of the guest");
+    atl_task_log(guest->task, "interrupting the replication of the guest");
     (void)kill(holder, SIGTERM);
-    return wait_for_release(worker, fd, exit_within) == 0 ? ATL_OK : fail_busy(worker, err);
+    return wait_for_release(guest, fd, exit_within) == 0 ? ATL_OK : fail_busy(guest, err);
 }
 
 enum atl_code compute_replica_interrupt(struct compute_vm_task *worker, struct atl_error *err)
@@ -85,5 +92,34 @@ enum atl_code compute_replica_interrupt(struct compute_vm_task *worker, struct a
     if (strcmp(atl_task_parts(worker->task)->type, "qmconfig") == 0 && drive_count == 0 &&
         spec->remove == NULL && !spec->regenerate)
         return ATL_OK; /* the change leaves the disks alone */
-    return compute_replica_evict(worker, COMPUTE_REPLICA_CAPTURE_LOCK, capture_patience, err);
+    return compute_replica_evict(&worker->guest, COMPUTE_REPLICA_CAPTURE_LOCK, capture_patience, err);
+}
+
+enum atl_code compute_replica_interrupt_ct(struct compute_ct_task *worker, struct atl_error *err)
+{
+    return compute_replica_evict(&worker->guest, COMPUTE_REPLICA_CAPTURE_LOCK, capture_patience, err);
+}
+
+/* --- the phase of a capture --- */
+
+enum compute_replica_phase compute_replica_read_phase(int lock)
+{
+    char letter = 0;
+    return pread(lock, &letter, 1, 0) == 1 ? (enum compute_replica_phase)letter : COMPUTE_REPLICA_IDLE;
+}
+
+enum atl_code compute_replica_write_phase(int lock, enum compute_replica_phase phase, struct atl_error *err)
+{
+    const char letter = (char)phase;
+    if (pwrite(lock, &letter, 1, 0) != 1)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write a lock file: %s", strerror(errno));
+    return ATL_OK;
+}
+
+bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *path = compute_replica_lock_path(run_dir, vmid, COMPUTE_REPLICA_CAPTURE_LOCK, &arena);
+    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    return fd >= 0 && compute_replica_read_phase(fd) != COMPUTE_REPLICA_IDLE;
 }

@@ -61,7 +61,7 @@ enum atl_code compute_replica_plan_move(struct compute_move_source *source, stru
     struct compute_replica_record record = {0};
     enum atl_code code = compute_replica_adopt(worker, false, err);
     if (code == ATL_OK)
-        code = compute_replica_read_record(worker, &record, err);
+        code = compute_replica_read_record(&worker->guest, &record, err);
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, worker->spec->move->peer);
     if (code == ATL_OK && !has_snapshots(&worker->file))
         mark_volumes(source, replica);
@@ -69,27 +69,31 @@ enum atl_code compute_replica_plan_move(struct compute_move_source *source, stru
 }
 
 /* The copies then keep the names of their volumes, and need no second space. */
-static enum atl_code discard_replica(struct compute_move_source *source, struct atl_error *err)
+enum atl_code compute_replica_discard(struct compute_guest_task *guest, const char *target,
+                                      struct atl_error *err)
 {
-    struct compute_vm_task *worker = &source->worker;
-    const char *target = worker->spec->move->peer;
     struct compute_replica_record record = {0};
-    enum atl_code code = compute_replica_read_record(worker, &record, err);
+    enum atl_code code = compute_replica_read_record(guest, &record, err);
     if (code != ATL_OK || atl_replica_find(record.data, target) == NULL)
         return code;
-    atl_task_log(worker->task, "the migration cannot use the replica on node '%s', and deletes it", target);
+    atl_task_log(guest->task, "the migration cannot use the replica on node '%s', and deletes it", target);
     atl_replica_remove(record.data, target);
-    code = compute_replica_write_record(worker, &record, err);
-    return code == ATL_OK ? compute_replica_drop(worker, target, NULL, err) : code;
+    code = compute_replica_write_record(guest, &record, err);
+    return code == ATL_OK ? compute_replica_drop(guest, target, NULL, err) : code;
 }
 
 static enum atl_code update_replica(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    struct compute_replica_sync sync = {.worker = worker,
+    const char **selected = atl_arena_array(&worker->arena, const char *, source->input.volume_count + 1);
+    for (size_t i = 0, count = 0; i < source->input.volume_count; i++)
+        if (source->input.volumes[i].generation != NULL)
+            selected[count++] = source->input.volumes[i].volid;
+    struct compute_replica_sync sync = {.guest = &worker->guest,
+                                        .vm = worker,
                                         .target = worker->spec->move->peer,
                                         .limit_kib_s = compute_move_source_limit(source) / 1024,
-                                        .migration = source};
+                                        .selected = selected};
     enum atl_code code = compute_replica_sync(&sync, err);
     /* The guest is paused for the changes after the last pass, so that pass should be short. */
     for (int pass = 1;
@@ -103,19 +107,26 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
     if (!source->input.running)
         return ATL_OK;
     replica->complete = false; /* QEMU writes into it; after a failure, the next run repairs it */
-    return compute_replica_write_record(worker, &sync.record, err);
+    return compute_replica_write_record(&worker->guest, &sync.record, err);
+}
+
+enum atl_code compute_replica_suspend_runs(struct compute_guest_task *guest, struct atl_error *err)
+{
+    int lock = -1; /* held until the worker exits */
+    enum atl_code code = compute_replica_evict(guest, COMPUTE_REPLICA_RUN_LOCK, run_patience, err);
+    return code == ATL_OK
+               ? compute_replica_lock(guest, COMPUTE_REPLICA_RUN_LOCK, 10 * run_patience, &lock, err)
+               : code;
 }
 
 enum atl_code compute_replica_prepare_move(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    int lock = -1; /* held until the worker exits */
-    enum atl_code code = compute_replica_evict(worker, COMPUTE_REPLICA_RUN_LOCK, run_patience, err);
-    if (code == ATL_OK)
-        code = compute_replica_lock(worker, COMPUTE_REPLICA_RUN_LOCK, 10 * run_patience, &lock, err);
+    enum atl_code code = compute_replica_suspend_runs(&worker->guest, err);
     if (code != ATL_OK)
         return code;
-    return uses_replica(source) ? update_replica(source, err) : discard_replica(source, err);
+    return uses_replica(source) ? update_replica(source, err)
+                                : compute_replica_discard(&worker->guest, worker->spec->move->peer, err);
 }
 
 /* --- a running guest --- */
@@ -204,29 +215,58 @@ void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__
 /* --- after the handover --- */
 
 /* Waits until the target has adopted its replica, and so has listed this node's volumes as outdated. */
-static enum atl_code wait_for_adoption(struct compute_vm_task *worker, struct compute_replica_record *record,
-                                       struct atl_error *err)
+static enum atl_code wait_for_adoption(struct compute_guest_task *guest, const char *target,
+                                       struct compute_replica_record *record, struct atl_error *err)
 {
-    for (atl_ns end = atl_clock_monotonic() + adopted_within;; compute_vm_sleep(worker, 20 * poll_period)) {
-        enum atl_code code = compute_replica_read_record(worker, record, err);
-        if (code != ATL_OK || strcmp(record->data->owner, worker->spec->move->peer) == 0)
+    for (atl_ns end = atl_clock_monotonic() + adopted_within;;
+         compute_replica_sleep(guest, 20 * poll_period)) {
+        enum atl_code code = compute_replica_read_record(guest, record, err);
+        if (code != ATL_OK || strcmp(record->data->owner, target) == 0)
             return code;
-        if (!record->exists || atl_clock_monotonic() > end || atl_task_stopped(worker->task))
+        if (!record->exists || atl_clock_monotonic() > end || atl_task_stopped(guest->task))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the target node has not taken over its replica");
     }
 }
 
-static enum atl_code leave_replica(struct compute_move_source *source, struct atl_error *err)
+static enum atl_code leave_replica(struct compute_guest_task *guest, const char *target,
+                                   const Atoll__Replication__V1__Replica *moved, struct atl_error *err)
 {
-    struct compute_vm_task *worker = &source->worker;
     const struct compute_replica_settling how = {.role = "demote"};
     struct compute_replica_record record = {0};
-    Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(&worker->arena);
-    replica->node = worker->spec->node;
+    Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(guest->arena);
+    pb_replication_replica_copy_node(replica, guest->arena, guest->node);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, atl_clock_wall_seconds());
-    enum atl_code code = wait_for_adoption(worker, &record, err);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+    enum atl_code code = wait_for_adoption(guest, target, &record, err);
+    for (size_t i = 0; code == ATL_OK && i < moved->n_disk; i++) {
+        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
+        disk->volid = moved->disk[i]->volid;
+        disk->generation = moved->disk[i]->generation;
+        pb_replication_replica_disk_set_size_bytes(disk, moved->disk[i]->size_bytes);
+        pb_replication_replica_add_disk(replica, guest->arena, NULL, disk);
+        code = compute_replica_settle(guest, disk, &how, err);
+    }
+    if (code != ATL_OK)
+        return code;
+    atl_replica_put(record.data, replica, guest->arena);
+    return compute_replica_write_record(guest, &record, err);
+}
+
+void compute_replica_leave(struct compute_guest_task *guest, const char *target,
+                           const Atoll__Replication__V1__Replica *moved)
+{
+    struct atl_error error = {0};
+    if (leave_replica(guest, target, moved, &error) == ATL_OK)
+        atl_task_log(guest->task, "the volumes on this node are now the guest's replica");
+    else
+        atl_task_warn(guest->task, "the next replication to this node sends the whole disks: %s", error.text);
+}
+
+void compute_replica_finish_move(struct compute_move_source *source)
+{
+    struct compute_vm_task *worker = &source->worker;
+    Atoll__Replication__V1__Replica moved = pb_replication_replica();
+    for (size_t i = 0; i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->generation == NULL)
             continue;
@@ -234,23 +274,8 @@ static enum atl_code leave_replica(struct compute_move_source *source, struct at
         pb_replication_replica_disk_copy_volid(disk, &worker->arena, volume->volid);
         pb_replication_replica_disk_copy_generation(disk, &worker->arena, volume->generation);
         pb_replication_replica_disk_set_size_bytes(disk, volume->size_bytes);
-        pb_replication_replica_add_disk(replica, &worker->arena, NULL, disk);
-        code = compute_replica_settle(worker, disk, &how, err);
+        pb_replication_replica_add_disk(&moved, &worker->arena, NULL, disk);
     }
-    if (code != ATL_OK)
-        return code;
-    atl_replica_put(record.data, replica, &worker->arena);
-    return compute_replica_write_record(worker, &record, err);
-}
-
-void compute_replica_finish_move(struct compute_move_source *source)
-{
-    struct atl_error error = {0};
-    if (!uses_replica(source))
-        return;
-    if (leave_replica(source, &error) == ATL_OK)
-        atl_task_log(source->worker.task, "the volumes on this node are now the guest's replica");
-    else
-        atl_task_warn(source->worker.task, "the next replication to this node sends the whole disks: %s",
-                      error.text);
+    if (moved.n_disk > 0)
+        compute_replica_leave(&worker->guest, worker->spec->move->peer, &moved);
 }

@@ -1,13 +1,16 @@
 /*
- * Replication of VMs: the shared code of its workers. All functions block.
+ * Replication of guests: the shared code of its workers. All functions block.
  * docs/decisions/0020-replication.md describes the protocol.
  */
 #ifndef COMPUTE_REPLICA_REPLICA_H
 #define COMPUTE_REPLICA_REPLICA_H
 
 #include "core/replica/plan.h"
+#include "ct/replica_hooks.h"
+#include "io/block_digest.h"
 #include "move/replica_hooks.h"
 #include "pure/replica_record.h"
+#include "replica/image.h"
 
 struct compute_module;
 extern const struct compute_module compute_replica_module;
@@ -26,13 +29,28 @@ enum compute_replica_lock {
 char *compute_replica_lock_path(const char *run_dir, uint32_t vmid, enum compute_replica_lock lock,
                                 struct atl_arena *arena);
 /* Waits up to `wait`. Closing *ret_fd releases the lock. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code compute_replica_lock(struct compute_vm_task *worker,
+ATL_MUST_CHECK enum atl_code compute_replica_lock(struct compute_guest_task *guest,
                                                   enum compute_replica_lock lock, atl_ns wait, int *ret_fd,
                                                   struct atl_error *err);
 /* Stops the holder of the lock, unless it ends within `patience`. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_vm_task *worker,
+ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_guest_task *guest,
                                                    enum compute_replica_lock lock, atl_ns patience,
                                                    struct atl_error *err);
+
+/* Does nothing in a stopped task. */
+void compute_replica_sleep(const struct compute_guest_task *guest, atl_ns time);
+
+/* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
+enum compute_replica_phase {
+    COMPUTE_REPLICA_IDLE = 'i',
+    COMPUTE_REPLICA_COPYING = 'c',
+    COMPUTE_REPLICA_PAUSED = 'p', /* the VM is paused, or the container's file systems are frozen */
+};
+enum compute_replica_phase compute_replica_read_phase(int lock);
+ATL_MUST_CHECK enum atl_code compute_replica_write_phase(int lock, enum compute_replica_phase phase,
+                                                         struct atl_error *err);
+/* True if a capture has begun and not ended. The agent may call it. */
+bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid);
 
 /* --- record.c --- */
 
@@ -42,14 +60,14 @@ struct compute_replica_record {
     struct atl_revision revision;
 };
 
-ATL_MUST_CHECK enum atl_code compute_replica_read_record(struct compute_vm_task *worker,
+ATL_MUST_CHECK enum atl_code compute_replica_read_record(struct compute_guest_task *guest,
                                                          struct compute_replica_record *ret_record,
                                                          struct atl_error *err);
 /*
  * Writes the record, or deletes an empty one. Errors: ATL_E_CONFLICT the record has changed, or the guest is
  * not on the node that the record names as its owner.
  */
-ATL_MUST_CHECK enum atl_code compute_replica_write_record(struct compute_vm_task *worker,
+ATL_MUST_CHECK enum atl_code compute_replica_write_record(struct compute_guest_task *guest,
                                                           struct compute_replica_record *record,
                                                           struct atl_error *err);
 
@@ -61,27 +79,29 @@ struct compute_replica_settling {
     const char *role;
     char *bitmap;
 };
-ATL_MUST_CHECK enum atl_code compute_replica_settle(struct compute_vm_task *worker,
+ATL_MUST_CHECK enum atl_code compute_replica_settle(struct compute_guest_task *guest,
                                                     const Atoll__Replication__V1__ReplicaDisk *disk,
                                                     const struct compute_replica_settling *how,
                                                     struct atl_error *err);
 /* Removes the guest's replicas on the node, except the volumes of `kept` (may be NULL). */
-ATL_MUST_CHECK enum atl_code compute_replica_drop(struct compute_vm_task *worker, const char *node,
+ATL_MUST_CHECK enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
                                                   const Atoll__Replication__V1__Replica *kept,
                                                   struct atl_error *err);
 /* Checks that the node's storage-agent answers. */
-ATL_MUST_CHECK enum atl_code compute_replica_ping(struct compute_vm_task *worker, const char *node,
+ATL_MUST_CHECK enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char *node,
                                                   struct atl_error *err);
-void compute_replica_unstage(struct compute_vm_task *worker, char *volid);
+void compute_replica_unstage(struct compute_guest_task *guest, char *volid);
 
 /* --- a run --- */
 
 struct compute_replica_sync {
     /* The caller sets these. */
-    struct compute_vm_task *worker;
+    struct compute_guest_task *guest;
+    struct compute_vm_task *vm; /* one of these is NULL; the other contains `guest` */
+    struct compute_ct_task *ct;
     const char *target;
     uint64_t limit_kib_s;
-    const struct compute_move_source *migration; /* it has locked the guest, and selects the volumes */
+    const char *const *selected; /* by a migration, which has locked the guest; NULL-terminated. NULL: all */
 
     struct compute_replica_record record;
     struct compute_replica_disk *disks;
@@ -94,9 +114,14 @@ struct compute_replica_sync {
 
 /* sync.c: brings the replica on the target up to date. The caller holds the run lock. */
 ATL_MUST_CHECK enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl_error *err);
-/* sync.c: takes the guest's tree lock, and fills sync->disks. */
+/* sync.c: locks the guest, and fills sync->disks. */
 ATL_MUST_CHECK enum atl_code compute_replica_lock_disks(struct compute_replica_sync *sync,
                                                         struct atl_error *err);
+/* sync.c: sets and logs disk->method. */
+void compute_replica_choose_method(const struct compute_replica_sync *sync,
+                                   struct compute_replica_disk *disk);
+/* sync.c: returns a text that changes with each write to the file, or NULL. */
+char *compute_replica_stamp(const struct compute_guest_task *guest, const char *path);
 /* volumes.c */
 ATL_MUST_CHECK enum atl_code compute_replica_stage(struct compute_replica_sync *sync,
                                                    struct compute_replica_disk *disk, struct atl_error *err);
@@ -110,11 +135,53 @@ ATL_MUST_CHECK enum atl_code compute_replica_capture(struct compute_replica_sync
 /* capture.c: removes the bitmaps that sync->record does not need. */
 ATL_MUST_CHECK enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync,
                                                            struct atl_error *err);
-/* capture.c: true if a capture has begun and not ended. The agent may call it. */
-bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid);
 /* capture.c: ends the capture of a killed worker, and resumes the guest. */
 ATL_MUST_CHECK enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker,
                                                            struct atl_error *err);
+
+/* ct_capture.c: the same for a container. _lock_ct() takes its lock, and reads and checks its file. */
+ATL_MUST_CHECK enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync,
+                                                        struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_replica_clean_ct_capture(struct compute_ct_task *ct,
+                                                              struct atl_error *err);
+
+/* --- compare.c: stages the blocks of a raw volume that differ from the replica. Call these in order. --- */
+
+struct compute_replica_comparison {
+    struct compute_replica_sync *sync;
+    struct compute_replica_disk *disk;
+    size_t block_bytes;
+    size_t block_count;
+    struct atl_block_digest *digests; /* of the replica after it has received `image` */
+    struct compute_replica_image image;
+};
+
+/* Gets the digests from the target for COMPUTE_REPLICA_COMPARE. If that fails, the method becomes _WHOLE. */
+void compute_replica_comparison_init(struct compute_replica_comparison *comparison,
+                                     struct compute_replica_sync *sync, struct compute_replica_disk *disk);
+/* Opens the image of compute_replica_stage(). */
+ATL_MUST_CHECK enum atl_code compute_replica_comparison_begin(struct compute_replica_comparison *comparison,
+                                                              struct atl_error *err);
+/* Reads the volume from fd, which may change meanwhile. A later pass corrects the earlier ones. */
+ATL_MUST_CHECK enum atl_code compute_replica_comparison_pass(struct compute_replica_comparison *comparison,
+                                                             int fd, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_replica_comparison_finish(struct compute_replica_comparison *comparison,
+                                                               struct atl_error *err);
+/* Also accepts a zeroed struct. */
+void compute_replica_comparison_done(struct compute_replica_comparison *comparison);
+/* direct: bypass the page cache, which a writer with O_DIRECT can leave outdated. */
+ATL_MUST_CHECK enum atl_code compute_replica_open_volume(const struct compute_replica_disk *disk, bool direct,
+                                                         int *ret_fd, struct atl_error *err);
+
+/* --- migrate.c: for both kinds of guests --- */
+
+/* Deletes the replica on the target of a migration that cannot use it. */
+ATL_MUST_CHECK enum atl_code compute_replica_discard(struct compute_guest_task *guest, const char *target,
+                                                     struct atl_error *err);
+/* After the handover: makes this node's volumes with the ids and generations of `moved` the replica. */
+void compute_replica_leave(struct compute_guest_task *guest, const char *target,
+                           const Atoll__Replication__V1__Replica *moved);
 
 /* --- monitor.c: QMP, with the guest's QEMU or, for a stopped guest, with qemu-storage-daemon --- */
 

@@ -6,12 +6,15 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/replication/v1/replica.msg.h"
 #include "atoll/replication/v1/replication.msg.h"
+#include "core/move/nodes.h"
+#include "ct/ct.h"
 #include "guest/guest.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "replica/replica.h"
 #include "task/spool.h"
 #include "task/unlisted.h"
+#include "tree/cache_text.h"
 #include "vm/vm.h"
 
 enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10, ADOPT_RETRY_S = 10 };
@@ -25,20 +28,25 @@ struct replicas {
     bool swept; /* the search for runs that were killed while the agent was down has run */
 };
 
-static Atoll__Replication__V1__ReplicaWork *wrap_spec(const Atoll__Qemu__V1__Work *work,
-                                                      struct atl_arena *arena)
+static bool has_container(const struct replicas *replicas, uint32_t vmid)
 {
-    Atoll__Replication__V1__ReplicaWork *spec = pb_replication_replica_work_new(arena);
-    spec->work.data = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&work->base));
-    spec->work.len = protobuf_c_message_pack(&work->base, spec->work.data);
-    return spec;
+    return compute_guest_file(replicas->compute, &compute_ct_kind, vmid) != NULL;
 }
 
-static Atoll__Qemu__V1__Work *new_work(const struct replicas *replicas, struct atl_request *request,
-                                       uint32_t vmid, struct atl_arena *arena)
+/* request may be NULL. */
+static Atoll__Replication__V1__ReplicaWork *new_spec(const struct replicas *replicas,
+                                                     struct atl_request *request, uint32_t vmid,
+                                                     bool container, struct atl_arena *arena)
 {
-    return compute_vm_task_spec_new(compute_module_state(replicas->compute, &compute_vm_module), request,
-                                    vmid, arena);
+    Atoll__Replication__V1__ReplicaWork *spec = pb_replication_replica_work_new(arena);
+    void *module =
+        compute_module_state(replicas->compute, container ? &compute_ct_module : &compute_vm_module);
+    const ProtobufCMessage *work = container ? &compute_ct_task_spec_new(module, vmid, arena)->base
+                                             : &compute_vm_task_spec_new(module, request, vmid, arena)->base;
+    spec->work.data = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(work));
+    spec->work.len = protobuf_c_message_pack(work, spec->work.data);
+    pb_replication_replica_work_set_container(spec, container);
+    return spec;
 }
 
 static enum atl_code start_task(struct replicas *replicas, const char *type, const char *id,
@@ -57,9 +65,9 @@ static void start_repair(struct replicas *replicas, const char *type, uint32_t v
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
     const Atoll__Replication__V1__ReplicaWork *spec =
-        wrap_spec(new_work(replicas, NULL, vmid, &arena), &arena);
+        new_spec(replicas, NULL, vmid, has_container(replicas, vmid), &arena);
     if (start_task(replicas, type, atl_arena_format(&arena, "%" PRIu32, vmid), &spec->base, &error) != ATL_OK)
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot start %s for VM %" PRIu32 ": %s", type, vmid,
+        atl_log(ATL_ERROR, "clean-up-failed", "cannot start %s for guest %" PRIu32 ": %s", type, vmid,
                 error.text);
 }
 
@@ -114,7 +122,8 @@ static void handle_start(struct atl_request *request, const ProtobufCMessage *in
     struct replicas *replicas = user;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__Run run = *(const Atoll__Replication__V1__Run *)input;
-    Atoll__Replication__V1__ReplicaWork *spec = wrap_spec(new_work(replicas, NULL, run.vmid, arena), arena);
+    Atoll__Replication__V1__ReplicaWork *spec =
+        new_spec(replicas, NULL, run.vmid, has_container(replicas, run.vmid), arena);
     struct atl_task_info info;
     struct atl_error error = {0};
     char dir[PATH_MAX];
@@ -138,15 +147,70 @@ static void handle_recover(struct atl_request *request, const ProtobufCMessage *
     const Atoll__Replication__V1__RecoverRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
-    Atoll__Qemu__V1__Work *work = new_work(replicas, request, vmid, arena);
-    pb_qemu_work_set_start(work, !params->has_start || params->start);
-    compute_task_reply(replicas->compute, request, "qmrecover", atl_arena_format(arena, "%" PRIu32, vmid),
-                       &wrap_spec(work, arena)->base);
+    const struct atl_file *file =
+        atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, arena));
+    const Atoll__Replication__V1__Record *record =
+        file != NULL ? atl_replica_read(file->bytes, file->size, arena) : NULL;
+    Atoll__Replication__V1__ReplicaWork *spec =
+        new_spec(replicas, request, vmid, record != NULL && record->container, arena);
+    pb_replication_replica_work_set_start(spec, !params->has_start || params->start);
+    compute_task_reply(replicas->compute, request, spec->container ? "vzrecover" : "qmrecover",
+                       atl_arena_format(arena, "%" PRIu32, vmid), &spec->base);
+}
+
+/* --- the check of a new job --- */
+
+static enum atl_code list_disks(const struct replicas *replicas, uint32_t vmid, struct atl_arena *arena,
+                                struct compute_replica_disk **ret_disks, size_t *ret_count,
+                                struct atl_error *err)
+{
+    struct compute_ct_doc doc;
+    struct compute_file file;
+    const bool container = has_container(replicas, vmid);
+    const void *module =
+        compute_module_state(replicas->compute, container ? &compute_ct_module : &compute_vm_module);
+    enum atl_code code = container ? compute_ct_load_doc(module, vmid, arena, &doc, err)
+                                   : compute_vm_load_config(module, vmid, arena, &file, NULL, err);
+    if (code == ATL_OK)
+        *ret_disks = container ? compute_replica_ct_disks(doc.now->config, arena, ret_count)
+                               : compute_replica_disks(file.main->config, arena, ret_count);
+    return code;
+}
+
+static void handle_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct replicas *replicas = user;
+    const uint32_t vmid = ((const Atoll__Replication__V1__CheckGuestRequest *)input)->vmid;
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Replication__V1__CheckGuestReply reply = pb_replication_check_guest_reply();
+    struct compute_replica_disk *disks = NULL;
+    struct atl_error error = {0};
+    size_t count = 0;
+    size_t storage_count = 0;
+    bool has_local = false;
+    if (list_disks(replicas, vmid, arena, &disks, &count, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    const struct atl_file *file = atl_tree_cache_get(replicas->compute->tree_cache, "storage.cfg");
+    const struct compute_move_storage_config *storages =
+        compute_move_storage_configs(file != NULL ? atl_tree_cache_plain(file) : "", arena, &storage_count);
+    for (size_t i = 0; reply.obstacle == NULL && i < count; i++) {
+        const char *storage = atl_arena_strndup(arena, disks[i].volid, strcspn(disks[i].volid, ":"));
+        if (compute_move_shared(storages, storage_count, storage))
+            continue;
+        has_local = true;
+        reply.obstacle = compute_replica_obstacle(&disks[i], vmid, arena);
+    }
+    if (!has_local)
+        reply.obstacle = atl_arena_strdup(arena, "it has no local disk that replication includes");
+    atl_request_reply(request, &reply.base);
 }
 
 /* --- repairs --- */
 
-/* A killed worker may have left the guest paused, or copy jobs in QEMU. Migrations capture disks too. */
+/* A killed worker may have left the guest paused or frozen, or copy jobs in QEMU. Migrations capture disks
+ * too. */
 static void on_task_changed(const struct atl_task_info *info, void *user)
 {
     struct replicas *replicas = user;
@@ -154,7 +218,7 @@ static void on_task_changed(const struct atl_task_info *info, void *user)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     bool captures =
         strcmp(info->parts.type, "replicate") == 0 ||
-        (strcmp(info->parts.type, "qmigrate") == 0 &&
+        ((strcmp(info->parts.type, "qmigrate") == 0 || strcmp(info->parts.type, "vzmigrate") == 0) &&
          atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, &arena)) != NULL);
     if (replicas->swept && captures && info->state == ATL_TASK_STOPPED &&
         strncmp(info->exit, "interrupted", strlen("interrupted")) == 0)
@@ -184,7 +248,8 @@ static void adopt_guest(const char *path, const struct atl_file *file, void *use
     uint32_t vmid = (uint32_t)strtoul(id, NULL, 10);
     struct atl_task_info info;
     char dir[PATH_MAX];
-    if (compute_guest_file(replicas->compute, &compute_vm_kind, vmid) == NULL)
+    if (compute_guest_file(replicas->compute, &compute_vm_kind, vmid) == NULL &&
+        !has_container(replicas, vmid))
         return;
     const Atoll__Replication__V1__Record *record = atl_replica_read(file->bytes, file->size, &arena);
     if (record == NULL || strcmp(record->owner, replicas->compute->options.node) == 0)
@@ -201,9 +266,10 @@ static void on_timer(void *user)
     char folder[COMPUTE_GUEST_PATH_MAX];
     if (!atl_tree_cache_ready(compute->tree_cache))
         return;
-    compute_guest_folder(&compute_vm_kind, compute->options.node, folder);
-    if (!replicas->swept)
+    for (int i = 0; !replicas->swept && i < 2; i++) {
+        compute_guest_folder(i == 0 ? &compute_vm_kind : &compute_ct_kind, compute->options.node, folder);
         atl_tree_cache_each(compute->tree_cache, folder, sweep_guest, replicas);
+    }
     replicas->swept = true;
     if (!atl_tree_cache_frozen(compute->tree_cache))
         atl_tree_cache_each(compute->tree_cache, ATL_REPLICA_RECORDS, adopt_guest, replicas);
@@ -213,7 +279,8 @@ static void on_timer(void *user)
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler runs[] = {{"Start", handle_start}, {"Get", handle_get}};
+    static const struct atl_handler runs[] = {
+        {"Start", handle_start}, {"Get", handle_get}, {"Check", handle_check}};
     static const struct atl_handler recovery[] = {{"Recover", handle_recover}};
     struct replicas *replicas = atl_new0(struct replicas);
     const struct atl_tasks_options options = {.loop = compute->loop,
@@ -253,7 +320,8 @@ static void module_close(void *self)
 static const struct atl_task_type tasks[] = {{"replicate", compute_replica_task_run},
                                              {"replicaclean", compute_replica_task_clean},
                                              {"replicaadopt", compute_replica_task_adopt},
-                                             {"qmrecover", compute_replica_task_recover}};
+                                             {"qmrecover", compute_replica_task_recover},
+                                             {"vzrecover", compute_replica_task_recover}};
 
 const struct compute_module compute_replica_module = {.name = "replica",
                                                       .open = module_open,

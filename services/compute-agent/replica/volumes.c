@@ -5,24 +5,24 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "replica/replica.h"
 
-enum { WAIT_MS = 500, SECTOR = 512 };
+enum { WAIT_MS = 500 };
 
 /* Errors of another node name it. */
-static enum atl_code call_storage(struct compute_vm_task *worker, struct atl_task_call call,
+static enum atl_code call_storage(struct compute_guest_task *guest, struct atl_task_call call,
                                   struct atl_arena *arena, const void *ret_output, struct atl_error *err)
 {
     struct atl_error error = {0};
-    if (call.node != NULL && strcmp(call.node, worker->spec->node) == 0)
+    if (call.node != NULL && strcmp(call.node, guest->node) == 0)
         call.node = NULL;
-    enum atl_code code = atl_task_call_at(worker->task, &call, arena,
-                                          (const ProtobufCMessage **)(uintptr_t)ret_output, &error);
+    enum atl_code code =
+        atl_task_call_at(guest->task, &call, arena, (const ProtobufCMessage **)(uintptr_t)ret_output, &error);
     if (code != ATL_OK && call.node != NULL)
         return atl_fail(err, code, NULL, "node '%s': %s", call.node, error.text);
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", error.text);
 }
 
 /* Only a job that lacks something gives ATL_E_ABSENT, not one that a restarted agent has forgotten. */
-static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *node, char *job,
+static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *node, char *job,
                                   struct atl_error *err)
 {
     Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
@@ -33,7 +33,7 @@ static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *no
     for (;;) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const Atoll__Storage__V1__ImportWaitReply *reply = NULL;
-        enum atl_code code = call_storage(worker, call, &arena, &reply, err);
+        enum atl_code code = call_storage(guest, call, &arena, &reply, err);
         if (code != ATL_OK)
             return code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code;
         if (strcmp(reply->state, "done") == 0)
@@ -44,7 +44,7 @@ static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *no
     }
 }
 
-static void cancel_job(struct compute_vm_task *worker, const char *node, char *job)
+static void cancel_job(struct compute_guest_task *guest, const char *node, char *job)
 {
     Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
     const ProtobufCMessage *reply = NULL;
@@ -53,10 +53,10 @@ static void cancel_job(struct compute_vm_task *worker, const char *node, char *j
                                        .node = node,
                                        .to_the_end = true};
     request.job = job;
-    (void)call_storage(worker, call, &worker->arena, &reply, NULL); /* an abandoned job expires */
+    (void)call_storage(guest, call, guest->arena, &reply, NULL); /* an abandoned job expires */
 }
 
-enum atl_code compute_replica_settle(struct compute_vm_task *worker,
+enum atl_code compute_replica_settle(struct compute_guest_task *guest,
                                      const Atoll__Replication__V1__ReplicaDisk *disk,
                                      const struct compute_replica_settling *how, struct atl_error *err)
 {
@@ -68,51 +68,51 @@ enum atl_code compute_replica_settle(struct compute_vm_task *worker,
     request.generation = disk->generation;
     request.since = disk->since;
     request.bitmap = how->bitmap;
-    pb_storage_replica_request_copy_role(&request, &worker->arena, how->role);
-    enum atl_code code = call_storage(worker, call, &worker->arena, &reply, err);
-    return code == ATL_OK ? wait_for_job(worker, how->node, reply->job, err) : code;
+    pb_storage_replica_request_copy_role(&request, guest->arena, how->role);
+    enum atl_code code = call_storage(guest, call, guest->arena, &reply, err);
+    return code == ATL_OK ? wait_for_job(guest, how->node, reply->job, err) : code;
 }
 
-enum atl_code compute_replica_drop(struct compute_vm_task *worker, const char *node,
+enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
                                    const Atoll__Replication__V1__Replica *kept, struct atl_error *err)
 {
     Atoll__Storage__V1__DropReplicasRequest request = pb_storage_drop_replicas_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_DropReplicas, .input = &request.base, .node = node};
-    request.vmid = worker->spec->vmid;
+    request.vmid = guest->vmid;
     for (size_t i = 0; kept != NULL && i < kept->n_disk; i++)
-        pb_storage_drop_replicas_request_add_keep(&request, &worker->arena, NULL, kept->disk[i]->volid);
-    return call_storage(worker, call, &worker->arena, &reply, err);
+        pb_storage_drop_replicas_request_add_keep(&request, guest->arena, NULL, kept->disk[i]->volid);
+    return call_storage(guest, call, guest->arena, &reply, err);
 }
 
-enum atl_code compute_replica_ping(struct compute_vm_task *worker, const char *node, struct atl_error *err)
+enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char *node, struct atl_error *err)
 {
     Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_ListOfGuest, .input = &request.base, .node = node};
-    request.vmid = worker->spec->vmid;
-    return call_storage(worker, call, &worker->arena, &reply, err);
+    request.vmid = guest->vmid;
+    return call_storage(guest, call, guest->arena, &reply, err);
 }
 
-void compute_replica_unstage(struct compute_vm_task *worker, char *volid)
+void compute_replica_unstage(struct compute_guest_task *guest, char *volid)
 {
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_UnstageReplica, .input = &request.base, .to_the_end = true};
     request.volid = volid;
-    (void)call_storage(worker, call, &worker->arena, &reply, NULL); /* the next run replaces the image */
+    (void)call_storage(guest, call, guest->arena, &reply, NULL); /* the next run replaces the image */
 }
 
 static Atoll__Storage__V1__ReplicaRequest *describe_data(struct compute_replica_sync *sync,
                                                          const struct compute_replica_disk *disk)
 {
-    Atoll__Storage__V1__ReplicaRequest *request = pb_storage_replica_request_new(&sync->worker->arena);
+    Atoll__Storage__V1__ReplicaRequest *request = pb_storage_replica_request_new(sync->guest->arena);
     request->volid = disk->volid;
     request->generation = sync->generation;
-    request->since = disk->method == COMPUTE_REPLICA_DIFFERENCE ? disk->known->generation : NULL;
+    request->since = compute_replica_since(disk);
     pb_storage_replica_request_set_replace(request, disk->known != NULL);
     return request;
 }
@@ -126,7 +126,7 @@ enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct co
                                        .input = &request->base};
     pb_storage_replica_request_set_needed_bytes(request, request->since != NULL ? disk->dirty_bytes
                                                                                 : disk->used_bytes);
-    enum atl_code code = call_storage(sync->worker, call, &sync->worker->arena, &reply, err);
+    enum atl_code code = call_storage(sync->guest, call, sync->guest->arena, &reply, err);
     if (code == ATL_OK)
         disk->image = reply->image;
     return code;
@@ -137,26 +137,26 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
                                      const Atoll__Storage__V1__ReceiveReply **ret_reply,
                                      struct atl_error *err)
 {
-    struct compute_vm_task *worker = sync->worker;
+    struct compute_guest_task *guest = sync->guest;
     Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = sync->target};
-    request.storage = atl_arena_strndup(&worker->arena, disk->volid, strcspn(disk->volid, ":"));
-    request.vmid = worker->spec->vmid;
-    request.size_bytes = (disk->size_bytes + SECTOR - 1) / SECTOR * SECTOR; /* TPM state has any size */
+    request.storage = atl_arena_strndup(guest->arena, disk->volid, strcspn(disk->volid, ":"));
+    request.vmid = guest->vmid;
+    request.size_bytes = compute_replica_staged_size(disk);
     request.replica = describe_data(sync, disk);
-    pb_storage_receive_request_set_purpose(&request, "images");
+    pb_storage_receive_request_set_purpose(&request, sync->ct != NULL ? "rootdir" : "images");
     pb_storage_receive_request_set_format(&request, disk->format);
     /* Only a whole qcow2 image becomes the replica without a copy. */
     bool is_renamed = request.replica->since == NULL && strcmp(disk->format, "qcow2") == 0;
     pb_storage_receive_request_set_used_bytes(&request, is_renamed ? bytes : 2 * bytes);
-    return call_storage(worker, call, &worker->arena, ret_reply, err);
+    return call_storage(guest, call, guest->arena, ret_reply, err);
 }
 
 enum atl_code compute_replica_send(struct compute_replica_sync *sync, const struct compute_replica_disk *disk,
                                    struct atl_error *err)
 {
-    struct compute_vm_task *worker = sync->worker;
+    struct compute_guest_task *guest = sync->guest;
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
     const Atoll__Storage__V1__SendReply *sender = NULL;
@@ -170,16 +170,16 @@ enum atl_code compute_replica_send(struct compute_replica_sync *sync, const stru
     request.offer = receiver->offer;
     request.replica = describe_data(sync, disk);
     pb_storage_send_request_set_bwlimit_kib_s(&request, sync->limit_kib_s);
-    code = call_storage(worker, call, &worker->arena, &sender, err);
+    code = call_storage(guest, call, guest->arena, &sender, err);
     if (code == ATL_OK)
-        code = wait_for_job(worker, NULL, sender->job, err);
+        code = wait_for_job(guest, NULL, sender->job, err);
     if (code != ATL_OK) {
         if (sender != NULL)
-            cancel_job(worker, NULL, sender->job);
-        cancel_job(worker, sync->target, receiver->job);
+            cancel_job(guest, NULL, sender->job);
+        cancel_job(guest, sync->target, receiver->job);
         return code;
     }
     sync->sent_bytes += bytes;
-    atl_task_log(worker->task, "%s: sent %.1f MiB", disk->name, (double)bytes / 1048576.0);
+    atl_task_log(guest->task, "%s: sent %.1f MiB", disk->name, (double)bytes / 1048576.0);
     return ATL_OK;
 }

@@ -258,6 +258,17 @@ static void the_domain_has_the_paths_of_the_target(void **state)
     assert_int_equal(compute_move_xml("nonsense", NULL, 0, &arena, &out, NULL), ATL_E_INTERNAL);
 }
 
+static void the_bases_of_linked_clones_are_removed(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char xml[] = "<disk><source file='a'/><backingStore type='file'><source file='b'/>"
+                              "<backingStore type='file'><source file='c'/><backingStore/></backingStore>"
+                              "</backingStore><target/></disk><disk><backingStore/><target/></disk>";
+    assert_string_equal(compute_move_xml_without_bases(xml, &arena),
+                        "<disk><source file='a'/><target/></disk><disk><target/></disk>");
+}
+
 static void own_arguments_of_a_guest_stay(void **state)
 {
     (void)state;
@@ -347,6 +358,7 @@ int main(void)
         cmocka_unit_test(a_moved_volume_has_its_new_name_everywhere),
         cmocka_unit_test(the_tree_decides_once),
         cmocka_unit_test(the_domain_has_the_paths_of_the_target),
+        cmocka_unit_test(the_bases_of_linked_clones_are_removed),
         cmocka_unit_test(own_arguments_of_a_guest_stay),
         cmocka_unit_test(a_busy_guest_gets_more_downtime),
         cmocka_unit_test(the_least_limit_holds),

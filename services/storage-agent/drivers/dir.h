@@ -104,6 +104,8 @@ enum atl_code dir_remove_snapshot_copies(int folder, const struct storage_volume
 /* dir_bitmap.c. QEMU refuses to roll back a qcow2 image with bitmaps, and to grow one with invalid bitmaps.
  */
 enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err);
+/* Replaces or adds each bitmap of `from` in `to`. `to` lacks a bitmap that cannot be copied. */
+enum atl_code dir_copy_bitmaps(int from, int to, struct atl_error *err);
 
 /* dir_clone.c */
 struct storage_location dir_locate(const struct storage_definition *storage,

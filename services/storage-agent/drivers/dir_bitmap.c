@@ -1,4 +1,4 @@
-/* The dir driver: removes the dirty bitmaps of backups and replication from a qcow2 image. */
+/* The dir driver: removes and copies the dirty bitmaps of backups and replication in a qcow2 image. */
 #include "drivers/dir.h"
 
 #include <string.h>
@@ -22,18 +22,34 @@ static enum atl_code collect(const uint8_t *bytes, size_t size, void *user, stru
     return ATL_OK;
 }
 
-static enum atl_code remove_bitmap(int fd, const char *name, struct atl_error *err)
+static enum atl_code remove_bitmap(const int *fds, const char *name, struct atl_error *err)
 {
     struct atl_error cause = {0};
     const char *const argv[] = {"qemu-img", "bitmap", "--remove", dir_qcow2_alone, name, NULL};
     enum atl_code code =
-        storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, &cause);
+        storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 1}, &cause);
     if (code == ATL_OK || strstr(cause.text, "not found") != NULL) /* the name was that of a snapshot */
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", cause.text);
 }
 
-enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err)
+/* fds: the target and the source. */
+static enum atl_code copy_bitmap(const int *fds, const char *name, struct atl_error *err)
+{
+    static const char source[] = "json:{\"driver\":\"qcow2\",\"backing\":null,"
+                                 "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/4\"}}";
+    const char *const argv[] = {"qemu-img", "bitmap", "--add",         "-g", "4M", "--merge", name,
+                                "-b",       source,   dir_qcow2_alone, name, NULL};
+    enum atl_code code = remove_bitmap(fds, name, err);
+    if (code != ATL_OK ||
+        storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, NULL) == ATL_OK)
+        return code;
+    return remove_bitmap(fds, name, err); /* an empty bitmap would claim that nothing has changed */
+}
+
+typedef enum atl_code bitmap_fn(const int *fds, const char *name, struct atl_error *err);
+
+static enum atl_code visit_bitmaps(int fd, bitmap_fn *fn, const int *fds, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf info = {0};
     const char *const argv[] = {"qemu-img", "info", "--output=json", dir_qcow2_alone, NULL};
@@ -46,7 +62,18 @@ enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err)
     while (code == ATL_OK && (at = strstr(at, NAME_MEMBER "atoll-")) != NULL) {
         at += strlen(NAME_MEMBER);
         ATL_FREE_AT_EXIT char *name = atl_strndup(at, strcspn(at, "\""));
-        code = remove_bitmap(fd, name, err);
+        code = fn(fds, name, err);
     }
     return code;
+}
+
+enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err)
+{
+    return visit_bitmaps(fd, remove_bitmap, &fd, err);
+}
+
+enum atl_code dir_copy_bitmaps(int from, int to, struct atl_error *err)
+{
+    const int fds[] = {to, from};
+    return visit_bitmaps(from, copy_bitmap, fds, err);
 }

@@ -24,6 +24,13 @@
 
 enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20 };
 
+/* The image in descriptor 3, with the one in descriptor 4 as its base. */
+static const char onto_raw[] =
+    "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":\"raw\"," IMAGE_AT(4) "}}";
+static const char onto_qcow2[] =
+    "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":"
+                                              "\"qcow2\",\"backing\":null," IMAGE_AT(4) "}}";
+
 struct side_name {
     char text[STORAGE_FILE_MAX + 32];
 };
@@ -189,16 +196,11 @@ static enum atl_code dir_receive_replica(const struct storage_replica *replica, 
 static enum atl_code write_blocks(const struct storage_replica *replica, int folder, const char *name,
                                   const atomic_bool *cancel, struct atl_error *err)
 {
-    static const char whole[] = "json:{\"driver\":\"qcow2\",\"backing\":null," IMAGE_AT(3) "}";
-    static const char onto_raw[] =
-        "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":\"raw\"," IMAGE_AT(4) "}}";
-    static const char onto_qcow2[] =
-        "json:{\"driver\":\"qcow2\"," IMAGE_AT(3) ",\"backing\":{\"driver\":"
-                                                  "\"qcow2\",\"backing\":null," IMAGE_AT(4) "}}";
     const struct side_name data = side_name(replica->volume, replica->generation);
     const char *chain = replica->volume->format == STORAGE_RAW ? onto_raw : onto_qcow2;
     const char *const commit[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
-    const char *const convert[] = {"qemu-img", "convert", "-O", "raw", whole, "/proc/self/fd/4", NULL};
+    const char *const convert[] = {"qemu-img",      "convert",         "-O", "raw",
+                                   dir_qcow2_alone, "/proc/self/fd/4", NULL};
     ATL_CLOSE_AT_EXIT int from = open_file(folder, data.text, O_RDWR);
     ATL_CLOSE_AT_EXIT int to = open_file(folder, name, replica->base != NULL ? O_RDWR : O_RDWR | O_CREAT);
     if (from < 0 || to < 0)
@@ -207,6 +209,8 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     const struct storage_run run = {
         .argv = replica->base != NULL ? commit : convert, .fds = fds, .fd_count = 2, .cancel = cancel};
     enum atl_code code = storage_run(&run, err);
+    if (code == ATL_OK && replica->volume->format == STORAGE_QCOW2) /* a migration brings those of backups */
+        code = dir_copy_bitmaps(from, to, err);
     return code == ATL_OK && fsync(to) < 0 ? dir_fail(err, "cannot write", name) : code;
 }
 
@@ -232,6 +236,12 @@ static enum atl_code apply_data(const struct storage_replica *replica, int folde
     return code == ATL_OK ? sync_folder(folder, volume, err) : code;
 }
 
+static enum atl_code fail_outdated(const struct storage_volume *volume, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_ABSENT, NULL, "the replica of '%s:%s' is missing or outdated", volume->storage,
+                    volume->name);
+}
+
 static enum atl_code settle_locked(const struct storage_replica *replica, int folder,
                                    const atomic_bool *cancel, struct atl_error *err)
 {
@@ -241,10 +251,7 @@ static enum atl_code settle_locked(const struct storage_replica *replica, int fo
     if (file_exists(folder, data.text) &&
         (replica->base == NULL || is_current || is_at(folder, volume, replica->base)))
         return apply_data(replica, folder, cancel, err);
-    if (is_current)
-        return ATL_OK;
-    return atl_fail(err, ATL_E_ABSENT, NULL, "the replica of '%s:%s' is missing or outdated", volume->storage,
-                    volume->name);
+    return is_current ? ATL_OK : fail_outdated(volume, err);
 }
 
 static enum atl_code dir_settle(const struct storage_replica *replica, const atomic_bool *cancel,
@@ -253,6 +260,19 @@ static enum atl_code dir_settle(const struct storage_replica *replica, const ato
     ATL_CLOSE_AT_EXIT int folder = -1;
     enum atl_code code = lock_folder(replica->storage, replica->volume, false, &folder, err);
     return code == ATL_OK ? settle_locked(replica, folder, cancel, err) : code;
+}
+
+static enum atl_code dir_open_settled(const struct storage_replica *replica, int *ret_fd,
+                                      struct atl_error *err)
+{
+    const struct storage_volume *volume = replica->volume;
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code = lock_folder(replica->storage, volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    return is_at(folder, volume, replica->generation)
+               ? storage_driver_dir.open(replica->storage, volume, ret_fd, err)
+               : fail_outdated(volume, err);
 }
 
 static void add_bitmap(int folder, const struct storage_volume *volume, const char *bitmap)
@@ -287,6 +307,27 @@ static enum atl_code dir_promote(const struct storage_replica *replica, const ch
     return code == ATL_OK ? sync_folder(folder, volume, err) : code;
 }
 
+/* Only a guest of this node protects the base from removal, so a replica must not depend on it. */
+static enum atl_code flatten_clone(const struct storage_replica *replica, int folder, struct atl_error *err)
+{
+    struct storage_source source = {.fd = -1, .base_fd = -1};
+    enum atl_code code = dir_open_source(replica->storage, replica->volume, NULL, &source, err);
+    storage_close_fd(&source.fd);
+    ATL_CLOSE_AT_EXIT int base = source.base_fd;
+    if (code != ATL_OK || base < 0)
+        return code;
+    ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDWR);
+    if (fd < 0)
+        return dir_fail(err, "cannot open", replica->volume->name);
+    const int fds[] = {fd, base};
+    const char *chain = source.base_format == STORAGE_RAW ? onto_raw : onto_qcow2;
+    const char *const argv[] = {"qemu-img", "rebase", "-q", "-b", "", chain, NULL};
+    code = dir_check_space(replica->storage, storage_mirror_measure(base) + SPARE_BYTES, err);
+    return code == ATL_OK
+               ? storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, err)
+               : code;
+}
+
 static enum atl_code dir_demote(const struct storage_replica *replica, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
@@ -296,6 +337,9 @@ static enum atl_code dir_demote(const struct storage_replica *replica, struct at
     const struct side_name mark = side_name(replica->volume, "at");
     if (file_exists(folder, mark.text))
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
+    code = flatten_clone(replica, folder, err);
+    if (code != ATL_OK)
+        return code;
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDONLY);
     if (fd < 0 || fsync(fd) < 0)
         return dir_fail(err, "cannot write", replica->volume->name);
@@ -315,9 +359,12 @@ static bool find_dropped(const char *name, const struct storage_volume *any, cha
                                 atl_arena_strndup(&arena, name, (size_t)(infix - name)), ret_volume))
         return false;
     (void)atl_copy(ret_volume->storage, sizeof ret_volume->storage, any->storage);
-    for (size_t i = 0; i < keep_count; i++)
-        if (strcmp(keep[i], storage_volume_to_text(ret_volume, &arena)) == 0)
+    for (size_t i = 0; i < keep_count; i++) {
+        struct storage_volume kept; /* the id of a linked clone also names its base */
+        if (storage_volume_parse(keep[i], NULL, &kept, NULL) == ATL_OK &&
+            strcmp(kept.storage, any->storage) == 0 && strcmp(kept.file, ret_volume->file) == 0)
             return false;
+    }
     return true;
 }
 
@@ -368,6 +415,7 @@ const struct storage_replica_driver storage_replica_driver_dir = {
     .unstage = dir_unstage,
     .receive = dir_receive_replica,
     .settle = dir_settle,
+    .open_settled = dir_open_settled,
     .promote = dir_promote,
     .demote = dir_demote,
     .drop = dir_drop,

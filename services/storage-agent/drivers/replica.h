@@ -32,10 +32,12 @@ struct storage_replica_driver {
     /* Applies the data; repeatable. Errors: ATL_E_ABSENT there is neither the generation nor its data. */
     enum atl_code (*settle)(const struct storage_replica *replica, const atomic_bool *cancel,
                             struct atl_error *err);
+    /* Opens the replica for reading. Errors: ATL_E_ABSENT it is not at the generation. */
+    enum atl_code (*open_settled)(const struct storage_replica *replica, int *ret_fd, struct atl_error *err);
     /* Like settle(), and the replica becomes an ordinary volume; repeatable. bitmap may be NULL. */
     enum atl_code (*promote)(const struct storage_replica *replica, const char *bitmap,
                              struct atl_error *err);
-    /* Declares that an ordinary volume is a replica at the generation. */
+    /* Declares that an ordinary volume is a replica at the generation. A linked clone loses its base. */
     enum atl_code (*demote)(const struct storage_replica *replica, struct atl_error *err);
     /* Removes the replicas of a guest and their data, except the volume ids in `keep`. */
     enum atl_code (*drop)(const struct storage_definition *storage, uint32_t vmid, char *const *keep,

@@ -1,4 +1,4 @@
-// The replication jobs of a VM.
+// The replication jobs of a guest.
 import type { GuestProps } from './guest-tabs';
 import { ReplicationJobs } from './replication-jobs';
 

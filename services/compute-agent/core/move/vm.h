@@ -122,6 +122,9 @@ ATL_MUST_CHECK enum atl_code compute_move_xml(const char *xml, const struct comp
                                               size_t count, struct atl_arena *arena, struct atl_buf *out,
                                               struct atl_error *err);
 
+/* Removes the backing chains from a domain, so that libvirt reads them from the images. In the arena. */
+char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena);
+
 /*
  * Returns the allowed downtime in ms after this many passes over the guest's memory. It grows from the
  * configured base_ms if the guest writes faster than the link can transfer.

@@ -17,7 +17,8 @@ static void plan_local(const struct compute_move_input *input, struct compute_mo
         volume->move = COMPUTE_MOVE_COPY;
     else if (volume->cloudinit)
         volume->move = COMPUTE_MOVE_RECREATE;
-    else if (compute_volume_is_base(volume->volid) || compute_volume_is_linked(volume->volid))
+    else if (volume->generation == NULL &&
+             (compute_volume_is_base(volume->volid) || compute_volume_is_linked(volume->volid)))
         atl_errors_add(errors, volume->name,
                        "'%s' is a local base volume or linked clone; move the disk or make a full clone",
                        volume->volid);

@@ -88,3 +88,25 @@ enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *
     replace_values(xml, as_written, count, &changed);
     return add_incoming(changed.data != NULL ? changed.data : "", out, err);
 }
+
+char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena)
+{
+    static const char opening[] = "<backingStore";
+    static const char closing[] = "</backingStore>";
+    char *rest = atl_arena_alloc(arena, strlen(xml) + 1);
+    size_t length = 0;
+    size_t depth = 0;
+    for (const char *at = xml; *at != '\0'; at++) {
+        const char *end = strncmp(at, opening, strlen(opening)) == 0 ? strchr(at, '>') : NULL;
+        if (end != NULL) {
+            depth += end[-1] != '/';
+            at = end;
+        } else if (depth > 0 && strncmp(at, closing, strlen(closing)) == 0) {
+            depth--;
+            at += strlen(closing) - 1;
+        } else if (depth == 0) {
+            rest[length++] = *at;
+        }
+    }
+    return rest;
+}

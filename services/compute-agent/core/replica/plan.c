@@ -3,7 +3,12 @@
 
 #include <string.h>
 
+#include "core/ct/backup.h"
+#include "core/ct/slots.h"
 #include "core/vm/disks.h"
+#include "pure/volid.h"
+
+enum { SECTOR = 512 };
 
 static bool is_included(const struct compute_disk *disk)
 {
@@ -47,18 +52,72 @@ struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config
     return disks;
 }
 
+static bool is_mount_included(const Atoll__Lxc__V1__Config *config, const char *slot)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, slot);
+    if (mp != NULL)
+        return (!mp->has_replicate || mp->replicate) && !mp->shared;
+    return (!config->rootfs->has_replicate || config->rootfs->replicate) && !config->rootfs->shared;
+}
+
+struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Config *config,
+                                                      struct atl_arena *arena, size_t *ret_count)
+{
+    struct compute_replica_disk *disks = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, arena); slot->name != NULL;
+         slot++) {
+        if (slot->repeated || !is_mount_included(config, slot->name))
+            continue;
+        disks = atl_arena_grow(arena, disks, count, &capacity, sizeof *disks);
+        disks[count++] = (struct compute_replica_disk){.name = slot->name,
+                                                       .volid = atl_arena_strdup(arena, *slot->volume),
+                                                       .writer = COMPUTE_REPLICA_KERNEL};
+    }
+    *ret_count = count;
+    return disks;
+}
+
+char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
+                               struct atl_arena *arena)
+{
+    const char *dot = strrchr(disk->volid, '.');
+    const char *reason = NULL;
+    if (compute_volume_is_base(disk->volid))
+        reason = "belongs to a template; replicate its clones instead";
+    else if (atl_volid_owner(disk->volid) != vmid)
+        reason = "belongs to another guest; set replicate=0";
+    else if (dot != NULL && strcmp(dot, ".vmdk") == 0)
+        reason = "is a vmdk image; move the disk to the format qcow2, or set replicate=0";
+    else if (dot != NULL && strcmp(dot, ".subvol") == 0)
+        reason =
+            "is a folder, and only images can be replicated; use a volume with a size, or set replicate=0";
+    return reason != NULL ? atl_arena_format(arena, "%s: '%s' %s", disk->name, disk->volid, reason) : NULL;
+}
+
+char *compute_replica_since(const struct compute_replica_disk *disk)
+{
+    const bool is_difference =
+        disk->method == COMPUTE_REPLICA_DIFFERENCE || disk->method == COMPUTE_REPLICA_COMPARE;
+    return is_difference ? disk->known->generation : NULL;
+}
+
+uint64_t compute_replica_staged_size(const struct compute_replica_disk *disk)
+{
+    return (disk->size_bytes + SECTOR - 1) / SECTOR * SECTOR;
+}
+
 static const char *reason_for_whole(const struct compute_replica_disk *disk)
 {
     if (disk->known == NULL || disk->known->generation == NULL)
         return "the target has no replica of it";
     if (disk->known->size_bytes != disk->size_bytes)
         return "its size has changed";
-    if (disk->writer != COMPUTE_REPLICA_QEMU)
+    if (disk->writer == COMPUTE_REPLICA_TPM || disk->writer == COMPUTE_REPLICA_NOBODY)
         return "QEMU does not track its changes";
-    if (disk->has_bitmap)
-        return NULL;
-    return strcmp(disk->format, "qcow2") == 0 ? "its dirty bitmap is missing or damaged"
-                                              : "a raw image has a dirty bitmap only while the VM runs";
+    return disk->has_bitmap || strcmp(disk->format, "raw") == 0 ? NULL
+                                                                : "its dirty bitmap is missing or damaged";
 }
 
 enum compute_replica_method compute_replica_choose(const struct compute_replica_disk *disk,
@@ -66,11 +125,15 @@ enum compute_replica_method compute_replica_choose(const struct compute_replica_
 {
     const Atoll__Replication__V1__ReplicaDisk *known = disk->known;
     *ret_reason = reason_for_whole(disk);
+    if (*ret_reason == NULL && disk->has_bitmap && disk->carried != NULL)
+        return COMPUTE_REPLICA_DIFFERENCE; /* the staged image carries the bitmaps, even without blocks */
     if (known != NULL && known->generation != NULL && known->stamp != NULL && disk->stamp != NULL &&
         strcmp(known->stamp, disk->stamp) == 0)
         return COMPUTE_REPLICA_UNCHANGED;
     if (*ret_reason != NULL)
         return COMPUTE_REPLICA_WHOLE;
+    if (!disk->has_bitmap)
+        return COMPUTE_REPLICA_COMPARE;
     /* A running guest may write after QEMU has counted. */
     return disk->stamp != NULL && disk->dirty_bytes == 0 ? COMPUTE_REPLICA_UNCHANGED
                                                          : COMPUTE_REPLICA_DIFFERENCE;

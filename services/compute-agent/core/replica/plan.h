@@ -1,8 +1,9 @@
-/* Decides which disks of a VM a replication run sends, and how. Pure. */
+/* Decides which disks of a guest a replication run sends, and how. Pure. */
 #ifndef COMPUTE_CORE_REPLICA_PLAN_H
 #define COMPUTE_CORE_REPLICA_PLAN_H
 
 #include "atoll/replication/v1/replica.pb-c.h"
+#include "core/ct/doc.h"
 #include "core/vm/config.h"
 
 #define COMPUTE_REPLICA_BITMAP "atoll-replica-" /* followed by the generation at which it began */
@@ -11,12 +12,18 @@ enum compute_replica_writer {
     COMPUTE_REPLICA_QEMU,   /* QEMU writes the volume, and tracks the changes */
     COMPUTE_REPLICA_TPM,    /* swtpm writes it */
     COMPUTE_REPLICA_NOBODY, /* the guest only reads it */
+    COMPUTE_REPLICA_KERNEL, /* it is the file system of a container */
 };
 
-enum compute_replica_method { COMPUTE_REPLICA_UNCHANGED, COMPUTE_REPLICA_DIFFERENCE, COMPUTE_REPLICA_WHOLE };
+enum compute_replica_method {
+    COMPUTE_REPLICA_UNCHANGED,
+    COMPUTE_REPLICA_DIFFERENCE, /* the blocks of a dirty bitmap */
+    COMPUTE_REPLICA_COMPARE,    /* the blocks with other digests than in the replica */
+    COMPUTE_REPLICA_WHOLE,
+};
 
 struct compute_replica_disk {
-    const char *name; /* "scsi0" */
+    const char *name; /* "scsi0", "rootfs" */
     char *volid;
     enum compute_replica_writer writer;
     bool has_iothread;
@@ -31,6 +38,7 @@ struct compute_replica_disk {
     const char *node;
     bool has_bitmap; /* a usable one, since known->generation */
     uint64_t dirty_bytes;
+    const char **carried; /* bitmaps of backups that a migration takes along; NULL-terminated, or NULL */
     /* the run */
     enum compute_replica_method method;
     const char *image; /* the staged image; NULL: none */
@@ -39,6 +47,17 @@ struct compute_replica_disk {
 /* Lists the volumes that replication includes if their storage is local, each once, in the arena. */
 struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config *config,
                                                    struct atl_arena *arena, size_t *ret_count);
+
+struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Config *config,
+                                                      struct atl_arena *arena, size_t *ret_count);
+/* Explains why this local volume of the guest cannot be replicated, in the arena. Returns NULL if it can. */
+char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
+                               struct atl_arena *arena);
+
+/* Returns the generation from which the run sends the difference, or NULL. */
+char *compute_replica_since(const struct compute_replica_disk *disk);
+/* An image has whole sectors, but TPM state has any size. */
+uint64_t compute_replica_staged_size(const struct compute_replica_disk *disk);
 
 /* *ret_reason explains COMPUTE_REPLICA_WHOLE, for the log. */
 enum compute_replica_method compute_replica_choose(const struct compute_replica_disk *disk,

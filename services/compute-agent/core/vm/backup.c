@@ -55,9 +55,11 @@ void compute_backup_write_map(const struct compute_disk *disk, const char *forma
                    has_storage ? storage : "", format);
 }
 
+#define BITMAP_PREFIX "atoll-backup-"
+
 char *compute_bitmap_family(const char *storage, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "atoll-backup-%s@", storage);
+    return atl_arena_format(arena, BITMAP_PREFIX "%s@", storage);
 }
 
 char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPlace *place, const char *drive,
@@ -76,6 +78,23 @@ int64_t compute_bitmap_time(const char *name, const char *prefix)
 {
     const char *dash = strrchr(name, '-');
     return dash != NULL && strncmp(name, prefix, strlen(prefix)) == 0 ? strtoll(dash + 1, NULL, 10) : -1;
+}
+
+bool compute_bitmap_is_backup(const char *name)
+{
+    return strncmp(name, BITMAP_PREFIX, strlen(BITMAP_PREFIX)) == 0 && strpbrk(name, "\"\\") == NULL;
+}
+
+char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena)
+{
+    return atl_arena_format(arena,
+                            "{\"actions\":[{\"type\":\"block-dirty-bitmap-add\",\"data\":{\"node\":\"%s\","
+                            "\"name\":\"%s\",\"granularity\":%d,\"persistent\":%s}},"
+                            "{\"type\":\"block-dirty-bitmap-merge\",\"data\":{\"node\":\"%s\","
+                            "\"target\":\"%s\",\"bitmaps\":[{\"node\":\"%s\",\"name\":\"%s\"}]}}]}",
+                            copy->to_node, copy->to, COMPUTE_BITMAP_GRANULARITY,
+                            copy->persistent ? "true" : "false", copy->to_node, copy->to, copy->from_node,
+                            copy->from);
 }
 
 /* --- restore --- */

@@ -26,6 +26,18 @@ char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPl
                           struct atl_arena *arena);
 /* Returns the time of a bitmap if its name begins with `prefix`, a family or a stem. Otherwise returns -1. */
 int64_t compute_bitmap_time(const char *name, const char *prefix);
+/* True for a bitmap of backups to any storage. Its name needs no quoting in JSON. */
+bool compute_bitmap_is_backup(const char *name);
+
+enum { COMPUTE_BITMAP_GRANULARITY = 4 << 20 };
+
+struct compute_bitmap_copy {
+    const char *from_node, *from;
+    const char *to_node, *to;
+    bool persistent;
+};
+/* Returns the arguments of a QMP transaction that creates the copy. If it fails, no empty bitmap remains. */
+char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena);
 
 /* --- restore --- */
 

@@ -151,7 +151,7 @@ static void pass_hooked_task_to_agent(char **argv)
     Atoll__Lxc__V1__TaskSpec *spec =
         bytes != NULL ? atoll__lxc__v1__task_spec__unpack(NULL, size, bytes) : NULL;
     const char *slash = strrchr(argv[0], '/');
-    if (spec != NULL && spec->hookscript != NULL && slash != NULL) {
+    if (spec != NULL && (spec->hookscript != NULL || spec->adopts) && slash != NULL) {
         ATL_FREE_AT_EXIT char *agent =
             atl_format("%.*s/atoll-compute-agent", (int)(slash - argv[0]), argv[0]);
         (void)execv(agent, argv); /* after a failure, the task reports it */

@@ -102,8 +102,9 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
     }
     if (spec->error != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "%s", spec->error);
-    if (spec->hookscript != NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot run atoll-compute-agent for the hook script");
+    if (spec->hookscript != NULL || spec->adopts)
+        return atl_fail(err, ATL_E_INTERNAL, NULL,
+                        "cannot run atoll-compute-agent for the hook script or replica");
     if (spec->start == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "the start was not prepared");
     for (size_t i = 0; i < spec->n_notice; i++)

@@ -1,6 +1,6 @@
 /* Reads the JSON answers of QEMU and qemu-img. Every function accepts NULL and values of a wrong type. */
-#ifndef COMPUTE_BACKUP_VM_JSON_H
-#define COMPUTE_BACKUP_VM_JSON_H
+#ifndef COMPUTE_VM_JSON_H
+#define COMPUTE_VM_JSON_H
 
 #include <json-c/json.h>
 

@@ -1,0 +1,166 @@
+/*
+ * VM migration: the dirty bitmaps of backups follow a running guest.
+ *
+ * QEMU sends temporary copies with the guest's memory. The target turns each complete copy into the bitmap
+ * before the guest resumes. After any error here, the target lacks the bitmap and the next backup reads all.
+ */
+#include <string.h>
+
+#include "atoll/qemu/v1/migrate.msg.h"
+#include "core/vm/backup.h"
+#include "move/move.h"
+#include "vm/bitmaps.h"
+#include "vm/json.h"
+
+#define COPY_PREFIX "atoll-move-" /* followed by the index in Prepare.bitmap */
+
+/* QEMU counts each bit as a byte that it must send during the downtime. */
+static const uint64_t bits_max = 4 << 20;
+
+static bool has_flag(struct json_object *json, const char *name)
+{
+    return json_object_get_boolean(compute_json_member(json, name));
+}
+
+static const char *copy_name(struct compute_vm_task *worker, size_t index)
+{
+    return atl_arena_format(&worker->arena, COPY_PREFIX "%zu", index);
+}
+
+static void remove_bitmap(struct compute_vm_task *worker, const char *node, const char *name)
+{
+    const char *arguments = atl_arena_format(&worker->arena, "{\"node\":\"%s\",\"name\":\"%s\"}", node, name);
+    (void)!compute_move_command(worker, "block-dirty-bitmap-remove", arguments, NULL); /* it may be absent */
+}
+
+/* Returns NULL after an error. The caller puts the list. */
+static struct json_object *query_nodes(struct compute_vm_task *worker)
+{
+    struct json_object *nodes = NULL;
+    enum atl_code code =
+        compute_move_query(worker, "query-named-block-nodes", "{\"flat\":true}", &nodes, NULL);
+    return code == ATL_OK ? nodes : NULL;
+}
+
+void compute_move_remove_bitmap_copies(struct compute_vm_task *worker)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *nodes = query_nodes(worker);
+    for (size_t i = 0; i < compute_json_count(nodes); i++) {
+        struct json_object *node = json_object_array_get_idx(nodes, i);
+        struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
+        for (size_t k = 0; k < compute_json_count(bitmaps); k++) {
+            const char *name = compute_json_text(json_object_array_get_idx(bitmaps, k), "name");
+            if (strncmp(name, COPY_PREFIX, strlen(COPY_PREFIX)) == 0)
+                remove_bitmap(worker, compute_json_text(node, "node-name"), name);
+        }
+    }
+}
+
+enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
+                                       const Atoll__Qemu__V1__Prepare *prepare, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_text(&text, "{\"block-bitmap-mapping\":[");
+    for (size_t i = 0; i < prepare->n_bitmap; i++) {
+        const char *drive = prepare->bitmap[i]->drive;
+        const char *node = NULL;
+        enum atl_code code = compute_move_block_name(worker, drive, &node, err);
+        if (code != ATL_OK)
+            return code;
+        if (i == 0 || strcmp(drive, prepare->bitmap[i - 1]->drive) != 0)
+            atl_buf_printf(&text, "%s{\"node-name\":\"%s\",\"alias\":\"%s\",\"bitmaps\":[",
+                           i > 0 ? "]}," : "", node, drive);
+        else
+            atl_buf_char(&text, ',');
+        atl_buf_printf(&text, "{\"name\":\"" COPY_PREFIX "%zu\",\"alias\":\"%zu\"}", i, i);
+    }
+    atl_buf_text(&text, prepare->n_bitmap > 0 ? "]}]}" : "]}");
+    return compute_move_command(worker, "migrate-set-parameters", text.data, err);
+}
+
+/* --- source --- */
+
+/* QEMU fails the migration if any bitmap of a disk that it is to send has one of these states. */
+static bool can_send(struct json_object *node)
+{
+    struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
+    for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
+        struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
+        if (has_flag(bitmap, "busy") || has_flag(bitmap, "inconsistent"))
+            return false;
+    }
+    return !has_flag(node, "ro");
+}
+
+static void offer_disk(struct compute_vm_task *worker, const struct compute_move_volume *volume,
+                       struct json_object *node, uint64_t *bits_left, Atoll__Qemu__V1__Prepare *prepare)
+{
+    struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
+    const char *node_name = compute_json_text(node, "node-name");
+    const uint64_t bits = volume->size_bytes / COMPUTE_BITMAP_GRANULARITY + 1;
+    for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
+        struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
+        const char *name = compute_json_text(bitmap, "name");
+        const bool persistent = has_flag(bitmap, "persistent");
+        /* The target finds a persistent bitmap of a shared disk in the image. */
+        if (!compute_bitmap_is_backup(name) || (persistent && volume->move != COMPUTE_MOVE_MIRROR))
+            continue;
+        const struct compute_bitmap_copy copy = {node_name, name, node_name,
+                                                 copy_name(worker, prepare->n_bitmap), false};
+        if (!can_send(node) || !has_flag(bitmap, "recording") || bits > *bits_left ||
+            compute_move_command(worker, "transaction", compute_bitmap_copy_actions(&copy, &worker->arena),
+                                 NULL) != ATL_OK) {
+            atl_task_log(worker->task, "%s: cannot send a dirty bitmap; the next backup reads the whole disk",
+                         volume->name);
+            continue;
+        }
+        Atoll__Qemu__V1__MovingBitmap *moving = pb_qemu_moving_bitmap_new(&worker->arena);
+        moving->drive = atl_arena_strdup(&worker->arena, volume->name);
+        moving->name = atl_arena_strdup(&worker->arena, name);
+        moving->persistent = persistent;
+        pb_qemu_prepare_add_bitmap(prepare, &worker->arena, NULL, moving);
+        *bits_left -= bits;
+    }
+}
+
+void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct compute_move_input *input,
+                                uint64_t limit_bytes_s, Atoll__Qemu__V1__Prepare *prepare)
+{
+    uint64_t bits_left = limit_bytes_s > 0 && limit_bytes_s / 4 < bits_max ? limit_bytes_s / 4 : bits_max;
+    compute_move_remove_bitmap_copies(worker);
+    compute_vm_remove_invalid_bitmaps(worker);
+    COMPUTE_JSON_AT_EXIT struct json_object *nodes = query_nodes(worker);
+    for (size_t i = 0; i < input->volume_count; i++) {
+        const struct compute_move_volume *volume = &input->volumes[i];
+        const char *name = NULL;
+        if (volume->pending || compute_move_block_name(worker, volume->name, &name, NULL) != ATL_OK)
+            continue;
+        for (size_t k = 0; k < compute_json_count(nodes); k++) {
+            struct json_object *node = json_object_array_get_idx(nodes, k);
+            if (strcmp(compute_json_text(node, "node-name"), name) == 0)
+                offer_disk(worker, volume, node, &bits_left, prepare);
+        }
+    }
+}
+
+/* --- target --- */
+
+void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare)
+{
+    for (size_t i = 0; i < prepare->n_bitmap; i++) {
+        const Atoll__Qemu__V1__MovingBitmap *moving = prepare->bitmap[i];
+        const char *node = NULL;
+        struct atl_error error = {0};
+        if (!compute_bitmap_is_backup(moving->name) ||
+            compute_move_block_name(worker, moving->drive, &node, NULL) != ATL_OK)
+            continue;
+        const struct compute_bitmap_copy copy = {node, copy_name(worker, i), node, moving->name,
+                                                 moving->persistent};
+        remove_bitmap(worker, node, moving->name); /* a replica may have it from the guest's last stay */
+        if (compute_move_command(worker, "transaction", compute_bitmap_copy_actions(&copy, &worker->arena),
+                                 &error) != ATL_OK)
+            atl_task_log(worker->task, "%s: the next backup reads the whole disk: %s", moving->drive,
+                         error.text);
+        remove_bitmap(worker, node, copy.from);
+    }
+}

@@ -1,0 +1,224 @@
+/*
+ * Replication: copies the changed blocks of a container's images, as of one instant, into local images.
+ *
+ * The first pass compares the images while the container runs, and holds no lock. The second pass has the
+ * container's lock, freezes its file systems, and stages the blocks that have changed since the first.
+ */
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#include "guest/crash.h"
+#include "io/fs.h"
+#include "replica/replica.h"
+
+struct volume {
+    struct compute_replica_disk *disk;
+    struct compute_replica_comparison comparison;
+    int fd;
+    int clone_fd; /* a reflink of the frozen image, or -1 */
+};
+
+struct capture {
+    struct compute_replica_sync *sync;
+    struct volume *volumes;
+    size_t count;
+    int lock; /* the capture lock, while the file systems may be frozen */
+};
+
+static void capture_done(struct capture *capture)
+{
+    for (size_t i = 0; i < capture->count; i++) {
+        compute_replica_comparison_done(&capture->volumes[i].comparison);
+        atl_close_ptr(&capture->volumes[i].fd);
+        atl_close_ptr(&capture->volumes[i].clone_fd);
+    }
+    atl_close_ptr(&capture->lock);
+}
+
+static void close_early(int *fd)
+{
+    atl_close_ptr(fd);
+    *fd = -1;
+}
+
+static void unlock_container(struct compute_replica_sync *sync)
+{
+    if (sync->selected == NULL) /* a migration keeps its lock */
+        close_early(&sync->ct->lock_fd);
+}
+
+enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_error *err)
+{
+    enum atl_code code = compute_ct_task_lock(ct, err);
+    if (code == ATL_OK)
+        code = compute_ct_read_config(ct, err);
+    return code == ATL_OK ? compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&ct->doc), err)
+                          : code;
+}
+
+static char *read_stamp(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
+{
+    return compute_ct_task_is_running(sync->ct, sync->ct->vmid)
+               ? NULL
+               : compute_replica_stamp(sync->guest, disk->path);
+}
+
+/* Handles all images, also after an error. Returns the first error. */
+static enum atl_code quiesce(struct compute_ct_task *ct, const struct compute_replica_disk *disks,
+                             size_t count, enum compute_ct_quiesce step, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; ct->driver->quiesce != NULL && i < count; i++) {
+        enum atl_code result =
+            ct->driver->quiesce(&ct->host, ct->vmid, disks[i].name, step, code == ATL_OK ? err : NULL);
+        code = code == ATL_OK ? result : code;
+    }
+    return code;
+}
+
+/* --- the first pass --- */
+
+static enum atl_code draft_volume(struct compute_replica_sync *sync, struct volume *volume,
+                                  struct atl_error *err)
+{
+    compute_replica_comparison_init(&volume->comparison, sync, volume->disk);
+    enum atl_code code = compute_replica_open_volume(volume->disk, false, &volume->fd, err);
+    if (code == ATL_OK)
+        code = compute_replica_stage(sync, volume->disk, err);
+    if (code == ATL_OK)
+        code = compute_replica_comparison_begin(&volume->comparison, err);
+    return code == ATL_OK ? compute_replica_comparison_pass(&volume->comparison, volume->fd, err) : code;
+}
+
+static enum atl_code draft_volumes(struct capture *capture, struct atl_error *err)
+{
+    struct compute_replica_sync *sync = capture->sync;
+    for (size_t i = 0; i < sync->disk_count; i++) {
+        capture->volumes[capture->count++] =
+            (struct volume){.disk = &sync->disks[i], .fd = -1, .clone_fd = -1};
+        sync->disks[i].stamp = read_stamp(sync, &sync->disks[i]);
+        compute_replica_choose_method(sync, &sync->disks[i]);
+    }
+    /* The more the first pass sees, the shorter the freeze. */
+    enum atl_code code = quiesce(sync->ct, sync->disks, sync->disk_count, COMPUTE_CT_SYNC, err);
+    unlock_container(sync);
+    for (size_t i = 0; code == ATL_OK && i < capture->count; i++)
+        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED)
+            code = draft_volume(sync, &capture->volumes[i], err);
+    return code;
+}
+
+/* --- the second pass --- */
+
+static enum atl_code postpone(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    sync->postponed = true;
+    return atl_fail(err, ATL_E_CONFLICT, NULL, "the container has changed during the run");
+}
+
+/* Each operation on the volumes writes the container's file. */
+static enum atl_code lock_again(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    const struct atl_revision seen = sync->guest->file.revision;
+    if (sync->selected != NULL)
+        return ATL_OK;
+    enum atl_code code = compute_replica_lock_ct(sync->ct, err);
+    sync->postponed = code == ATL_E_CONFLICT || code == ATL_E_STATE || code == ATL_E_ABSENT;
+    if (code != ATL_OK || atl_revision_equal(seen, sync->guest->file.revision))
+        return code;
+    return postpone(sync, err);
+}
+
+static bool clone_volume(struct compute_replica_sync *sync, struct volume *volume)
+{
+    const char *path = volume->disk->path;
+    const char *folder = atl_arena_strndup(sync->guest->arena, path, (size_t)(strrchr(path, '/') - path));
+    volume->clone_fd = open(folder, O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
+    if (volume->clone_fd >= 0 && ioctl(volume->clone_fd, FICLONE, volume->fd) != 0)
+        close_early(&volume->clone_fd);
+    return volume->clone_fd >= 0;
+}
+
+/* Nothing writes the images now. */
+static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
+{
+    struct compute_replica_sync *sync = capture->sync;
+    enum atl_code code = ATL_OK;
+    sync->time = atl_clock_wall_seconds();
+    for (size_t i = 0; code == ATL_OK && i < capture->count; i++) {
+        struct volume *volume = &capture->volumes[i];
+        char *stamp = read_stamp(sync, volume->disk);
+        if (stamp != NULL && volume->disk->stamp != NULL && strcmp(stamp, volume->disk->stamp) == 0)
+            continue;
+        volume->disk->stamp = stamp;
+        if (volume->disk->method == COMPUTE_REPLICA_UNCHANGED)
+            code = postpone(sync, err);
+        else if (!clone_volume(sync, volume))
+            code = compute_replica_comparison_pass(&volume->comparison, volume->fd, err);
+    }
+    return code;
+}
+
+static enum atl_code fix_frozen(struct capture *capture, struct atl_error *err)
+{
+    struct compute_replica_sync *sync = capture->sync;
+    const atl_ns began = atl_clock_monotonic();
+    enum atl_code code =
+        compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
+    if (code == ATL_OK)
+        code = compute_replica_write_phase(capture->lock, COMPUTE_REPLICA_PAUSED, err);
+    if (code != ATL_OK)
+        return code;
+    code = quiesce(sync->ct, sync->disks, sync->disk_count, COMPUTE_CT_HOLD, err);
+    compute_crash_at_step(sync->guest->task, "replica-frozen");
+    if (code == ATL_OK)
+        code = fix_volumes(capture, err);
+    enum atl_code thawed =
+        quiesce(sync->ct, sync->disks, sync->disk_count, COMPUTE_CT_RELEASE, code == ATL_OK ? err : NULL);
+    if (thawed == ATL_OK)
+        thawed =
+            compute_replica_write_phase(capture->lock, COMPUTE_REPLICA_IDLE, code == ATL_OK ? err : NULL);
+    close_early(&capture->lock);
+    atl_task_log(sync->guest->task, "the container's writes were held for %" PRId64 " ms",
+                 (atl_clock_monotonic() - began) / ATL_MS);
+    return code == ATL_OK ? thawed : code;
+}
+
+enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    ATL_CLEANUP(capture_done)
+    struct capture capture = {.sync = sync,
+                              .volumes = atl_arena_array(sync->guest->arena, struct volume, sync->disk_count),
+                              .lock = -1};
+    enum atl_code code = draft_volumes(&capture, err);
+    if (code == ATL_OK)
+        code = lock_again(sync, err);
+    if (code == ATL_OK)
+        code = compute_ct_task_is_running(sync->ct, sync->ct->vmid) ? fix_frozen(&capture, err)
+                                                                    : fix_volumes(&capture, err);
+    unlock_container(sync);
+    for (size_t i = 0; code == ATL_OK && i < capture.count; i++) {
+        struct volume *volume = &capture.volumes[i];
+        if (volume->clone_fd >= 0)
+            code = compute_replica_comparison_pass(&volume->comparison, volume->clone_fd, err);
+        if (code == ATL_OK && volume->disk->method != COMPUTE_REPLICA_UNCHANGED)
+            code = compute_replica_comparison_finish(&volume->comparison, err);
+    }
+    return code;
+}
+
+/* It does not wait for the container's lock: the holder may be waiting for a frozen process. */
+enum atl_code compute_replica_clean_ct_capture(struct compute_ct_task *ct, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int lock = -1;
+    size_t count = 0;
+    const struct compute_replica_disk *disks =
+        compute_replica_ct_disks(ct->doc.now->config, &ct->arena, &count);
+    enum atl_code code = compute_replica_lock(&ct->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &lock, err);
+    if (code != ATL_OK || compute_replica_read_phase(lock) == COMPUTE_REPLICA_IDLE)
+        return code;
+    code = quiesce(ct, disks, count, COMPUTE_CT_RELEASE, err);
+    return code == ATL_OK ? compute_replica_write_phase(lock, COMPUTE_REPLICA_IDLE, err) : code;
+}

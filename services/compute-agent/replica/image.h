@@ -1,0 +1,28 @@
+/*
+ * Writes a sparse qcow2 image. Unlike a raw file, it tells a block of zeros from a block that it lacks.
+ * The image is valid only after compute_replica_image_finish(). The functions return false with errno.
+ */
+#ifndef COMPUTE_REPLICA_IMAGE_H
+#define COMPUTE_REPLICA_IMAGE_H
+
+#include "pure/arena.h"
+
+enum { COMPUTE_REPLICA_CLUSTER_BYTES = 1 << 16 };
+
+struct compute_replica_image {
+    int fd; /* borrowed; an empty file */
+    uint64_t size_bytes;
+    struct atl_arena arena;
+    uint64_t **tables; /* the L2 tables, big-endian; NULL: a table without entries */
+    size_t table_count;
+    uint64_t end; /* of the file, in clusters */
+};
+
+void compute_replica_image_init(struct compute_replica_image *image, int fd, uint64_t size_bytes);
+void compute_replica_image_done(struct compute_replica_image *image);
+/* Sets or replaces the cluster at this offset of the disk. bytes NULL: zeros. */
+ATL_MUST_CHECK bool compute_replica_image_put(struct compute_replica_image *image, uint64_t offset,
+                                              const uint8_t *bytes);
+ATL_MUST_CHECK bool compute_replica_image_finish(struct compute_replica_image *image);
+
+#endif
