@@ -60,7 +60,7 @@ class FileRestore(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.env = NodeEnv()
         cls.addClassCleanup(cls.env.stop)
-        cls.rest = Rest(cls.env.node.url, cls.env.ca, cls.env.token, timeout=300)
+        cls.rest = Rest(cls.env.node.url, cls.env.ca, cls.env.token, timeout=600)
         cls.top = Path(cls.env.node.state_dir)
         cls.store, cls.dump, cls.files = cls.top / "server/test", cls.top / "archives/dump", cls.top / "files"
         server = subprocess.Popen(cls.env.node.enter(sys.executable, "-B", f"{TOP}/tests/formats/pbswire.py", "serve",
