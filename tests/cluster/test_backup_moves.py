@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Guests come back from their backups byte for byte, on another node, after migrations and stops."""
+"""Guests come back from their backups byte for byte, on another node, after migrations, stops and a power loss."""
 import os
 import shutil
 import time
@@ -12,7 +12,7 @@ from support.deploy import guests
 from support.skips import require_root
 from support.testbed import Testbed
 from support.testbed_guests import LIMIT_S, Container, Guest, Vm, run_task
-from support.wait import wait_for_api
+from support.wait import wait_for, wait_for_api
 
 VM, CT, COPY = 500, 600, 700
 JOB = f"{VM}-0"
@@ -51,7 +51,7 @@ class BackupMoves(unittest.TestCase):
         testbed.upload_images(("import", guests.DISK), ("vztmpl", guests.TEMPLATE))
         rest = testbed.rest(1)
         rest.post("/storage", storage="pool", type="dir", path=str(cls.shared / "pool"), shared=1, content="images")
-        for storage in ("plain", "vault"):
+        for storage in ("plain", "vault"):  # the store loses its power together with the guests
             testbed.atoll(1, "datastore", "create", storage, f"/srv/{storage}", "--storage", storage)
         rest.put("/storage/vault", **{"encryption-key": "autogen"})
         cls.vm, cls.ct = Vm(testbed, VM, VM_WRITES), Container(testbed, CT, CT_WRITES)
@@ -161,6 +161,30 @@ class BackupMoves(unittest.TestCase):
         wait_for_api("the removal of the job", LIMIT_S, lambda: rest.get("/cluster/replication") == [])
         self.vm.task(2, "migrate", target="n1")
         self.prove_vm(1, "plain", (LOCAL_QCOW2, SHARED_QCOW2))
+
+    def lose_power(self) -> None:
+        self.testbed.reset(1)
+        self.testbed.power_on(1)
+        wait_for("the cluster", LIMIT_S, lambda: all(self.testbed.sees_all(i) for i in (1, 2)))
+        for guest in (self.vm, self.ct):
+            self.wait_unlocked(1, guest)
+
+    def lose_power_in_backup(self, guest: Guest, storage: str) -> None:
+        rest = self.testbed.rest(1)
+        before = self.backups(1, storage, guest.vmid)
+        rest.post("/nodes/n1/vzdump", vmid=guest.vmid, storage=storage, bwlimit=16)  # it would take minutes
+        # A session of the store locks the folder of its group.
+        is_open = f"for group in /srv/{storage}/ns/*/*/{guest.vmid}; do grep -q \":$(stat -c %i $group) \" /proc/locks; done"
+        wait_for("the transfer", LIMIT_S, lambda: self.testbed.exec(1, "sh", "-c", is_open, check=False).returncode == 0, 0.2)
+        self.lose_power()
+        self.assertEqual(wait_for_api("the store", LIMIT_S, lambda: self.backups(1, storage, guest.vmid)), before)
+
+    def test_5_a_power_loss_during_the_backup_of_a_container(self) -> None:
+        self.ct.run(1, "dd if=/dev/urandom of=/srv/large bs=1M count=8 conv=fsync")
+        self.ct.start_load(1)
+        self.lose_power_in_backup(self.ct, "vault")
+        self.ct.task(1, "status/start")
+        self.prove_ct(1, "vault")
 
 
 if __name__ == "__main__":

@@ -44,7 +44,7 @@ LONG = {
     "component.vm_devices": LongTest(80, VM),
     "component.vm_snapshots": LongTest(120, (*VM, COMPUTE + "disks/", STORAGE)),
     "testbed.associate": LongTest(50, (GATEWAY, CONFIG + "cluster/join/")),
-    "testbed.backup_moves": LongTest(150, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
+    "testbed.backup_moves": LongTest(170, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
     "testbed.cluster": LongTest(210, (CONFIG + "cluster/", "common/member/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.guests": LongTest(65, (COMPUTE + "guest/",)),
