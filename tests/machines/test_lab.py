@@ -165,6 +165,24 @@ class Smoke(unittest.TestCase):
                 return False
         self.assertTrue(wait_until(180, answers, 1), "the guest's agent does not answer")
 
+    def test_5_backups_work_inside_the_units(self) -> None:
+        def newest(storage: str, vmid: int) -> str:
+            return max(row["volid"] for row in self.rest.get(f"/nodes/l1/storage/{storage}/content", content="backup",
+                                                             vmid=vmid))
+        before = self.guest_pids()
+        self.inside(CT, "echo saved >/in-backup")
+        self.shell("atoll datastore create main /srv/backup --storage vault", timeout=600)
+        self.shell("atoll storage update vault --encryption-key autogen")
+        self.shell("atoll storage create archives --type dir --path /srv/archives --content backup")
+        for storage in ("vault", "archives"):
+            self.shell(f"vzdump {VM} {CT} --storage {storage} --compress zstd", timeout=900)
+            self.assertEqual(self.shell(f"atoll backup file-download {storage} --volume {newest(storage, CT)} --filepath "
+                                        f"{'/root.mpxar.didx' if storage == 'vault' else ''}/in-backup", timeout=300), "saved")
+            self.shell(f"qmrestore {newest(storage, VM)} 110 --unique 1 && qm destroy 110", timeout=900)
+            self.shell(f"pct restore 111 {newest(storage, CT)} --unique 1 && pct destroy 111", timeout=900)
+        self.shell("atoll datastore verify main && atoll datastore gc main", timeout=900)
+        self.assertEqual(self.guest_pids(), before)
+
     def test_5_page_consoles_and_history_work_inside_the_units(self):
         link = self.rest.connect()
         self.addCleanup(link.close)
