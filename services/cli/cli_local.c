@@ -27,7 +27,10 @@ struct local {
     const char *node; /* of this machine; NULL: not known yet */
     const uint8_t *assertion;
     size_t assertion_size;
+    int64_t expires_at; /* of the assertion */
 };
+
+enum { RENEW_BEFORE_S = 120 };
 
 static void local_close(void *self)
 {
@@ -62,7 +65,17 @@ static enum atl_code get_assertion(struct local *local, struct atl_error *err)
     const Atoll__Bus__V1__Assertion *assertion = (const Atoll__Bus__V1__Assertion *)atl_unpack(
         &atl_msg_bus_v1_Assertion, payload->data, payload->len, &local->arena);
     local->node = assertion != NULL && assertion->node != NULL ? assertion->node : "";
+    local->expires_at = assertion != NULL ? assertion->expires : 0;
     return ATL_OK;
+}
+
+/* A task or an upload can outlast an assertion. The old one bridges a restart of config-store. */
+static enum atl_code renew_assertion(struct local *local, struct atl_error *err)
+{
+    if (local->expires_at - atl_clock_wall_seconds() > RENEW_BEFORE_S)
+        return ATL_OK;
+    enum atl_code code = get_assertion(local, err);
+    return local->expires_at > atl_clock_wall_seconds() ? ATL_OK : code;
 }
 
 /* --- other nodes --- */
@@ -128,7 +141,7 @@ static enum atl_code find_route(struct local *local, const struct atl_rpc *rpc,
     *ret_route = (struct route){.bus = local->bus};
     if (rpc->perm == NULL)
         return ATL_OK;
-    enum atl_code code = local->assertion == NULL ? get_assertion(local, err) : ATL_OK;
+    enum atl_code code = renew_assertion(local, err);
     const char *node = code == ATL_OK ? other_node(local, rpc, params, count) : NULL;
     if (node == NULL)
         return code;

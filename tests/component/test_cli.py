@@ -10,6 +10,7 @@ import unittest
 import support_path  # noqa: F401
 from support.node import NodeEnv
 from support.paths import BUILD, binary
+from support.skips import slow
 from support.wait import wait_for_api
 
 
@@ -100,6 +101,19 @@ class CommandLine(unittest.TestCase):
                 self.assertNotEqual(log.strip(), "")
                 upid, _ = self.atoll("qemu", "delete", "300", "--no-follow", "--output", "json", remote=remote)
                 self.env.rest.wait(json.loads(upid))
+
+    @slow("waits five minutes", run_if_named=True)
+    def test_a_command_follows_a_task_that_outlasts_its_assertion(self) -> None:
+        hook = os.path.join(self.env.node.state_dir, "cli-store", "snippets", "slow.sh")
+        self.env.run("sh", "-c", 'mkdir -p "${0%/*}"; cat >"$0"; chmod 755 "$0"', hook,
+                     text_in='#!/bin/sh\n[ "$1" != job-start ] || sleep 310\n')
+        self.atoll("storage", "create", "slow", "--type", "dir", "--path", self.env.node.state_dir + "/slow",
+                   "--content", "backup")
+        self.atoll("qemu", "create", "390")
+        done = self.env.atoll("backup", "create", "390", "--storage", "slow", "--script", hook, timeout=600)
+        self.assertIn("TASK OK", done.stdout + done.stderr)
+        self.atoll("storage", "delete", "slow")
+        self.env.rest.wait(self.env.rest.delete(self.env.path("qemu", 390)))
 
     def test_a_terminal_gets_tables_that_fit_and_confirmations(self):
         self.atoll("qemu", "create", "310", "--name", "web", "--memory", "64")
