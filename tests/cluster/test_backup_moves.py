@@ -179,7 +179,17 @@ class BackupMoves(unittest.TestCase):
         self.lose_power()
         self.assertEqual(wait_for_api("the store", LIMIT_S, lambda: self.backups(1, storage, guest.vmid)), before)
 
-    def test_5_a_power_loss_during_the_backup_of_a_container(self) -> None:
+    def test_5_a_power_loss_during_the_backup_of_a_vm(self) -> None:
+        self.vm.task(1, "status/start")
+        self.vm.start_load(1)
+        self.ct.start_load(1)
+        self.mark(1)
+        self.lose_power_in_backup(self.vm, "vault")
+        self.prove_vm(1, "vault", ())
+        self.ct.task(1, "status/start")
+        self.prove_ct(1, "plain")
+
+    def test_6_a_power_loss_during_the_backup_of_a_container(self) -> None:
         self.ct.run(1, "dd if=/dev/urandom of=/srv/large bs=1M count=8 conv=fsync")
         self.ct.start_load(1)
         self.lose_power_in_backup(self.ct, "vault")
