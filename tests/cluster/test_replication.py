@@ -75,6 +75,10 @@ class Replication(HaStatus, unittest.TestCase):
     def logs(self) -> list[tuple[str, str]]:
         return []
 
+    def ha_container(self) -> tuple[str, str] | None:
+        rows = self.rest().get("/cluster/ha/status/current")
+        return next(((row["node"], row["state"]) for row in rows if row.get("sid") == f"ct:{CT}"), None)
+
     # --- jobs ---
 
     def status(self, node: int, job: str) -> dict[str, Any]:
@@ -356,7 +360,6 @@ class Replication(HaStatus, unittest.TestCase):
         self.replicate(1, CT_JOB)
         self.ct.task(1, "migrate", target="n2", restart=1)
         self.wait_direction(CT_JOB, 2, 1)
-        self.rest().delete(f"/cluster/replication/{CT_JOB}", force=1)
 
     def thaw_container(self) -> None:
         """A frozen file system would outlive the testbed."""
@@ -367,13 +370,22 @@ class Replication(HaStatus, unittest.TestCase):
     def test_8_high_availability_starts_the_replica(self) -> None:
         self.testbed.atoll(3, "ha", "add", self.SID)
         self.wait_state("started")
+        self.testbed.atoll(3, "ha", "add", f"ct:{CT}")
+        wait_for_api("the container under HA", LIMIT_S, lambda: self.ha_container() == ("n2", "started"))
         self.wait_nodes_online(3, LIMIT_S)
+        self.ct.run(2, "printf replicated >/data/last")
+        self.rest().put(f"/cluster/replication/{CT_JOB}", disable=1)
+        self.arm(2, "replica-committed")  # the start must apply the data that waits
+        self.replicate(2, CT_JOB, fails=True)
         self.vm.run(2, "printf replicated | dd of=/dev/vdb conv=fsync")
         self.replicate(2, JOB)
         self.vm.run(2, "printf lost...... | dd of=/dev/vdb conv=fsync")
         self.testbed.power_off(2)
         wait_for_api("the failover", LIMIT_S, lambda: (self.resource_row() or {}).get("node") == "n1")
         self.assertEqual(self.vm.run(1, "head -c 10 /dev/vdb"), "replicated")
+        status = f"/nodes/n1/lxc/{CT}/status/current"
+        wait_for_api("the container", LIMIT_S, lambda: self.rest().get(status)["status"] == "running")
+        self.assertEqual(self.ct.run(1, "cat /data/last"), "replicated")
         self.vm.run(1, "printf newer..... | dd of=/dev/vdb conv=fsync")
         self.wait_direction(JOB, 1, 2)
         self.replicate(1, JOB, fails=True)
@@ -388,6 +400,7 @@ class Replication(HaStatus, unittest.TestCase):
 
     def test_9_the_removal_of_a_job(self) -> None:
         self.testbed.atoll(1, "replication", "delete", JOB)
+        self.testbed.atoll(1, "replication", "delete", CT_JOB)
         wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
         self.assertEqual(self.files(2, VM), [])
         self.testbed.atoll(1, "ha", "remove", self.SID)
