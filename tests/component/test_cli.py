@@ -110,7 +110,8 @@ class CommandLine(unittest.TestCase):
         self.atoll("storage", "create", "slow", "--type", "dir", "--path", self.env.node.state_dir + "/slow",
                    "--content", "backup")
         self.atoll("qemu", "create", "390")
-        done = self.env.atoll("backup", "create", "390", "--storage", "slow", "--script", hook, timeout=600)
+        done = self.env.atoll("backup", "create", "390", "--storage", "slow", "--script", "local:snippets/slow.sh",
+                              timeout=600)
         self.assertIn("TASK OK", done.stdout + done.stderr)
         self.atoll("storage", "delete", "slow")
         self.env.rest.wait(self.env.rest.delete(self.env.path("qemu", 390)))
