@@ -395,6 +395,7 @@ static enum atl_code split_exec(struct cli_aliases *words, struct atl_arena *are
     words->exec = (struct cli_exec_options){.waits = true, .timeout_s = EXEC_TIMEOUT_S};
     for (int i = 0; i < words->argc;) {
         const char *word = words->argv[i];
+        atl_assert(word != NULL);
         const char *next = i + 1 < words->argc ? words->argv[i + 1] : NULL;
         int used = 0;
         enum atl_code code = read_exec_option(word, next, &words->exec, &used, err);
