@@ -113,6 +113,7 @@ static enum atl_code folder_read(void *self, const struct atl_pbs_digest *digest
     if (fd < 0 || fstat(fd, &status) != 0)
         return backup_fail_errno(err, "open the chunk", path.text);
     if (status.st_size > ATL_PBS_BLOB_MAX)
+        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return atl_fail(err, ATL_E_INVALID, NULL, "the chunk '%s' is too large", path.text);
     atl_buf_reset(blob);
     char *bytes = atl_buf_reserve(blob, (size_t)status.st_size);
