@@ -236,10 +236,12 @@ class VmBackup(unittest.TestCase):
         for volid in self.backups("files", 130):
             path = self.top / "files" / "dump" / volid.split("/")[-1]
             whole = path.read_bytes()
-            flipped = whole[:12830] + b"?" + whole[12831:] if path.suffix == ".vma" else whole[:-4] + b"????"
+            flipped = bytearray(whole)
+            flipped[12830 if path.suffix == ".vma" else -1] ^= 1  # in a checksum
             for damaged in (whole[:100], whole[:-512], flipped):
                 path.write_bytes(damaged)
-                self.fails(volid, "qemu", vmid=130, archive=volid, force=1)
+                with self.subTest(volid=volid, missing_bytes=len(whole) - len(damaged)):
+                    self.fails(volid, "qemu", vmid=130, archive=volid, force=1)
             path.write_bytes(whole)
         self.fails("already exists", "qemu", vmid=130, archive=volid)
         for step in ("locked", "moving", "filled") if FULL else ("moving",):
