@@ -38,7 +38,7 @@ install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/atoll/links FILES_MATCHI
 install(PROGRAMS package/links DESTINATION libexec/atoll RENAME atoll-links)
 install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll)
 install(FILES ${CMAKE_SOURCE_DIR}/README.md DESTINATION share/doc/atoll)
-install(FILES README.md DESTINATION share/doc/atoll RENAME ADMINISTRATION.md)
+install(FILES ../docs/guides/installation.md DESTINATION share/doc/atoll RENAME ADMINISTRATION.md)
 install(FILES package/node/lintian-overrides DESTINATION share/lintian/overrides RENAME atoll)
 
 install(FILES ${ATL_PACKAGE}/atoll-witness.service DESTINATION lib/systemd/system COMPONENT witness)

@@ -2,6 +2,6 @@ if(TARGET ha_crm_core AND TARGET ha_lrm_core)
   add_subdirectory(simulate)
 endif()
 
-# The example subscriber of docs/EVENTS.md; it is not installed.
+# The example subscriber of docs/reference/events.md; it is not installed.
 add_executable(subscribe-events subscribe-events.c)
 target_link_libraries(subscribe-events PRIVATE zmq json-c atl_flags)

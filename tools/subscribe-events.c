@@ -1,5 +1,6 @@
 /*
- * Example subscriber: prints the events of a node's ZeroMQ publisher, one message per line (docs/EVENTS.md).
+ * Example subscriber: prints the events of a node's ZeroMQ publisher, one message per line
+ * (docs/reference/events.md).
  *
  * build: cc -o subscribe-events subscribe-events.c -lzmq -ljson-c
  * usage: subscribe-events tcp://NODE:8098 KEY-FILE    KEY-FILE: the JSON that `atoll events authorize` prints

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Example subscriber: prints the events of a node's ZeroMQ publisher, one message per line (docs/EVENTS.md).
+"""Example subscriber: prints the events of a node's ZeroMQ publisher, one message per line (docs/reference/events.md).
 
 usage: subscribe-events.py tcp://NODE:8098 KEY-FILE      KEY-FILE: the JSON that `atoll events authorize` prints
 """

@@ -4,7 +4,7 @@
  * On one machine, a service binds one ROUTER socket for each known caller, at
  *     RUN/bus/SERVICE/CALLER/rpc.sock
  * The launcher creates that folder with owner SERVICE, group CALLER and mode 0750. File permissions therefore
- * identify the caller, without spoofing or races (docs/decisions/0003). CALLER is a service name or "cli"
+ * identify the caller, without spoofing or races (decision 0003). CALLER is a service name or "cli"
  * (root only). Events are published on RUN/bus/SERVICE/events/pub.sock.
  *
  * In a cluster (atl_bus_join_cluster), a service also listens with CURVE at tcp://ADDRESS:PORT, using its

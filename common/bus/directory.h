@@ -58,7 +58,7 @@ size_t atl_directory_count(const struct atl_directory *directory);
 const struct atl_directory_node *atl_directory_at(const struct atl_directory *directory, size_t index);
 
 /*
- * Returns a service's TCP port for calls; the next port is for events (docs/decisions/0010). Returns 0 for an
+ * Returns a service's TCP port for calls; the next port is for events (decision 0010). Returns 0 for an
  * unknown service.
  */
 uint16_t atl_directory_port(const char *service);

@@ -2,7 +2,7 @@
  * The single-threaded event loop of a service: descriptors (epoll), timers and ZeroMQ sockets.
  *
  * We do not use czmq's zloop, because it polls in O(descriptors) and a gateway has thousands
- * (docs/decisions/0002). A callback must not block for more than 10 ms. Call all functions from the loop's
+ * (decision 0002). A callback must not block for more than 10 ms. Call all functions from the loop's
  * thread, except atl_loop_stop(), which is safe in a signal handler.
  */
 #ifndef ATL_IO_LOOP_H

@@ -1,6 +1,6 @@
 /*
  * Calendar events, the schedules of jobs: `[WEEKDAYS] [[YEAR-]MONTH-DAY] [[HOUR:]MINUTE[:SECOND]] [UTC]`,
- * or a word such as `daily`. docs/BACKUP-JOBS.md describes the syntax.
+ * or a word such as `daily`. docs/guides/backup.md describes the syntax.
  */
 #ifndef ATL_PURE_CALENDAR_H
 #define ATL_PURE_CALENDAR_H

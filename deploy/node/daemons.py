@@ -1,5 +1,5 @@
 """Supervises etcd, corosync and corosync-qdevice like the services. They stay down until config-store starts them
-(docs/decisions/0010, 0013)."""
+(docs/internals/decisions/0010, 0013)."""
 import os
 
 import layout

@@ -241,7 +241,7 @@ Try next (the first line sets the variables for the others):
   curl --cacert "$ATOLL_CACERT" -H "Authorization: PVEAPIToken=$ATOLL_TOKEN" "$ATOLL_URL/api2/json/nodes"
 To stop everything: ./deploy/quickstart --down
 
-Open the web page and log in. docs/WEB.md explains how to make a browser trust the node's certificate.
+Open the web page and log in. docs/guides/web.md explains how to make a browser trust the node's certificate.
   user      {env['ATOLL_USER']}
   password  {env['ATOLL_PASSWORD']}
   URL       {env['ATOLL_URL']}""")

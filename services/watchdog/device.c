@@ -102,9 +102,10 @@ static enum atl_code open_path(const char *path, uint32_t timeout_ms, int *ret_f
 {
     int seconds = (int)(timeout_ms / 1000);
     if (seconds < 1)
-        return atl_fail(err, ATL_E_INVALID, NULL,
-                        "a watchdog counts whole seconds: %u ms is too short, set a longer tick (docs/HA.md)",
-                        timeout_ms);
+        return atl_fail(
+            err, ATL_E_INVALID, NULL,
+            "a watchdog counts whole seconds: %u ms is too short, set a longer tick (docs/guides/ha.md)",
+            timeout_ms);
     enum atl_code code = check_path(path, err);
     if (code != ATL_OK)
         return code;

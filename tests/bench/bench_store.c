@@ -1,6 +1,6 @@
 /*
  * config-store against its own engine and against a plain bus call, in one run. Exit code 1: a budget was
- * missed. docs/decisions/0009 explains the budget of a write.
+ * missed. Decision 0009 explains the budget of a write.
  *
  * usage: bench_store [WRITES]     (both databases lie in one folder below /tmp)
  */

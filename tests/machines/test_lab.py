@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Atoll on a machine with systemd, cgroup v2 and AppArmor, installed by the commands of deploy/README.md: units, guests,
+"""Atoll on a machine with systemd, cgroup v2 and AppArmor, installed as the installation guide says: units, guests,
 restarts, an upgrade, a reboot under a new host name. One machine; tests run in the order of their names."""
 import os
 import sys

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""deploy/README.md without shortcuts: the build in a new Debian, the installation on a machine that has none of the
+"""docs/guides/installation.md without shortcuts: the build in a new Debian, the installation on a machine that has none of the
 dependencies, and the upgrade from the oldest package that users have."""
 import glob
 import os

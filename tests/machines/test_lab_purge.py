@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Continues test_lab.py with the rest of deploy/README.md: a removal, a purge, and the ways back from a purge."""
+"""Continues test_lab.py with the rest of docs/guides/installation.md: a removal, a purge, and the ways back from a purge."""
 import json
 import unittest
 

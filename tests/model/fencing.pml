@@ -1,5 +1,5 @@
 /*
- * The fencing argument of high availability (ARCHITECTURE.md, docs/HA.md) as a model for spin.
+ * The fencing argument of high availability (docs/guides/ha.md) as a model for spin.
  *
  * Node A holds its lock and runs the guest; B and C are managers, one of which takes the lock over and recovers the guest
  * on its own node. Any step may take any time: a process may stall between any two statements, and messages may be

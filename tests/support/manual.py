@@ -1,4 +1,4 @@
-"""The command blocks (```sh) of deploy/README.md, which the lab runs unchanged."""
+"""The command blocks (```sh) of docs/guides/installation.md, which the lab runs unchanged."""
 import pathlib
 import re
 import shlex
@@ -9,11 +9,11 @@ from .paths import TOP
 
 def script(heading: str) -> str:
     """The blocks between a heading and the next one."""
-    text = pathlib.Path(TOP, "deploy", "README.md").read_text(encoding="utf-8")
+    text = pathlib.Path(TOP, "docs", "guides", "installation.md").read_text(encoding="utf-8")
     section = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text, re.M | re.S)
     blocks = re.findall(r"^```sh\n(.*?)^```", section[1] if section else "", re.M | re.S)
     if not blocks:
-        raise LookupError(f"deploy/README.md has no commands under the heading '{heading}'")
+        raise LookupError(f"docs/guides/installation.md has no commands under the heading '{heading}'")
     return "".join(blocks)
 
 

@@ -4,4 +4,4 @@ target_link_libraries(atoll-simulate PRIVATE ha_crm_core ha_lrm_core atl_ha atl_
 atl_program(atoll-simulate)
 install(TARGETS atoll-simulate RUNTIME DESTINATION bin)
 install(FILES atoll-simulate.1 DESTINATION share/man/man1)
-install(FILES ${CMAKE_SOURCE_DIR}/docs/SIMULATOR.md DESTINATION share/doc/atoll)
+install(FILES ${CMAKE_SOURCE_DIR}/docs/internals/simulator.md DESTINATION share/doc/atoll)

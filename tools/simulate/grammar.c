@@ -1,6 +1,6 @@
 /*
- * The grammar of scenarios, as documented in docs/SIMULATOR.md. Each line is validated before it is executed,
- * so that a misspelt word stops the run instead of looking like a harmless fault.
+ * The grammar of scenarios, as documented in docs/internals/simulator.md. Each line is validated before it is
+ * executed, so that a misspelt word stops the run instead of looking like a harmless fault.
  *
  * A pattern is a list of words: `on|off` is a choice, `NODE` is a kind (see below), and a trailing `?` marks
  * an optional word. Input may use capitals, and `_` for `-`; it is normalized to the pattern's spelling.

@@ -34,7 +34,7 @@ static const char usage[] =
     "If a random run violates an invariant, it prints its seed and writes failed-SEED.scenario,\n"
     "which repeats the run.\n"
     "Exit code: 0 success, 1 an invariant or an expectation failed, 2 invalid input.\n"
-    "The scenario language is described in docs/SIMULATOR.md, or /usr/share/doc/atoll/SIMULATOR.md.\n";
+    "The scenario language is described in /usr/share/doc/atoll/simulator.md.\n";
 
 struct arguments {
     struct sim_options options;

@@ -1,4 +1,4 @@
-/* Reads scenarios: declarations, events and expectations. docs/SIMULATOR.md describes the language. */
+/* Reads scenarios: declarations, events and expectations. docs/internals/simulator.md has the language. */
 #include <stdlib.h>
 #include <string.h>
 

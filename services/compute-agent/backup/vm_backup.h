@@ -1,4 +1,4 @@
-/* Backups and restores of VMs: declarations for their methods and workers. See docs/BACKUP-VMS.md. */
+/* Backups and restores of VMs: declarations for their methods and workers (docs/guides/backup-guests.md). */
 #ifndef COMPUTE_BACKUP_VM_BACKUP_H
 #define COMPUTE_BACKUP_VM_BACKUP_H
 

@@ -1,6 +1,6 @@
 /*
  * VM migration: shared code of the source worker (task_vm_source.c), the target worker (task_vm_target.c) and
- * the recovery task (task_vm_recover.c). docs/decisions/0011 describes the protocol and why no failure loses
+ * the recovery task (task_vm_recover.c). Decision 0011 describes the protocol and why no failure loses
  * or duplicates a guest.
  */
 #ifndef COMPUTE_MOVE_MOVE_H

@@ -1,6 +1,6 @@
 /*
  * Replication of guests: the shared code of its workers. All functions block.
- * docs/decisions/0020-replication.md describes the protocol.
+ * docs/internals/decisions/0020-replication.md describes the protocol.
  */
 #ifndef COMPUTE_REPLICA_REPLICA_H
 #define COMPUTE_REPLICA_REPLICA_H

@@ -35,7 +35,7 @@ void config_handle_expected(struct atl_request *request, const ProtobufCMessage 
     (void)config_store_age(config->store, &writable);
     if (!writable)
         atl_request_warn(request, "changes still need the majority of etcd's members; if they are lost, see "
-                                  "\"The majority is lost\" in CLUSTER.md");
+                                  "\"The majority is lost\" in the cluster guide");
     const char *votes = atl_arena_format(atl_request_arena(request), "%u", params->expected);
     const char *const argv[] = {"corosync-quorumtool", "-e", votes, NULL};
     const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = LIMIT};

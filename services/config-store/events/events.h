@@ -1,6 +1,6 @@
 /*
- * The source of events (docs/EVENTS.md). It starts with the first reader or the first authorized key, so a
- * node without subscribers does no work for it.
+ * The source of events (docs/reference/events.md). It starts with the first reader or the first authorized
+ * key, so a node without subscribers does no work for it.
  */
 #ifndef CONFIG_EVENTS_EVENTS_H
 #define CONFIG_EVENTS_EVENTS_H

@@ -255,8 +255,8 @@ static void the_manual_lists_the_events_of_the_contract(void **state)
     ATL_BUF_AT_EXIT struct atl_buf manual = {0};
     atl_buf_text(&manual, "");
     const char *top = getenv("ATL_SOURCE_DIR");
-    assert_true(
-        atl_test_read(atl_arena_format(&arena, "%s/docs/EVENTS.md", top != NULL ? top : "."), &manual));
+    assert_true(atl_test_read(
+        atl_arena_format(&arena, "%s/docs/reference/events.md", top != NULL ? top : "."), &manual));
     const char *list = strstr(manual.data, "\n| topic | event | when |");
     manual.length = list != NULL ? (size_t)(list - manual.data) : manual.length;
     atl_buf_text(&manual, "\n| topic | event | when |\n| --- | --- | --- |\n");
@@ -271,7 +271,7 @@ static void the_manual_lists_the_events_of_the_contract(void **state)
         for (size_t i = 0; i < row->count; i++)
             atl_buf_printf(&manual, "| `%s` | %s |\n", row->fields[i].name, row->fields[i].summary);
     }
-    atl_test_golden("docs/EVENTS.md", manual.data);
+    atl_test_golden("docs/reference/events.md", manual.data);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -1,6 +1,6 @@
 /*
  * Plans and checks the migration of a VM, and builds the domain XML for the target. Pure. See
- * docs/decisions/0011.
+ * decision 0011.
  */
 #ifndef COMPUTE_CORE_MOVE_VM_H
 #define COMPUTE_CORE_MOVE_VM_H

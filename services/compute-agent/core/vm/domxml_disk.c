@@ -290,7 +290,7 @@ static void disk_source(const Atoll__Qemu__V1__Drive *drive, const struct comput
     compute_xml_attr(xml, volume->block ? "dev" : "file", volume->path);
     /*
      * Otherwise libvirt resets the image's owner when the source domain of a migration ends, and the migrated
-     * guest loses access (docs/decisions/0011).
+     * guest loses access (decision 0011).
      */
     if (volume->shared && !compute_drive_is_cdrom(drive) && !compute_drive_is_content(drive))
         compute_xml_empty(xml, "seclabel", "model", "dac", "relabel", "no", NULL);
