@@ -22,7 +22,7 @@ target_link_libraries(atoll-lxc-start PRIVATE PkgConfig::LXC)
 # The start worker uses neither the loop nor the bus. The linker drops that code but would still require ZeroMQ,
 # which dominates the load time. Release builds therefore link the archives without their dependencies.
 # Sanitizers keep more code alive, so other builds link normally.
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT ATL_FUZZ)
+if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   add_dependencies(atoll-lxc-start atl_io atl_upid)
   target_link_libraries(atoll-lxc-start PRIVATE $<TARGET_FILE:atl_io> $<TARGET_FILE:atl_upid> atl_os atl_pure)
 else()

@@ -101,14 +101,12 @@ static int run_pam(const char *user, struct passwords *passwords)
     return code;
 }
 
-#ifdef __SANITIZE_ADDRESS__
 /* LeakSanitizer traces its own process, which a setuid program may not: the exit code would be lost. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void)
 {
     return "detect_leaks=0";
 }
-#endif
 
 int main(int argc, char **argv)
 {
