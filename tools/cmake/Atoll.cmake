@@ -41,6 +41,10 @@ add_library(atl_flags INTERFACE)
 target_link_libraries(atl_flags INTERFACE atl_base_flags)
 target_compile_options(atl_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wcast-qual
   -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wvla -Wformat=2 -Wundef -Werror)
+# clang's check of pointer arithmetic also refuses NULL + 0, the end of an empty array. Only cores keep that check.
+if(ATL_FUZZ)
+  target_compile_options(atl_flags INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_CORE>>>:-fno-sanitize=pointer-overflow>)
+endif()
 if(ATL_ANALYZE) # not for tests: CMocka's assertions do not end a path for the analyzer
   target_compile_options(atl_flags INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_TEST>>>:-fanalyzer>)
 endif()
@@ -57,6 +61,7 @@ endfunction()
 # atl_core(NAME SOURCES... [LIBS ...]): a pure library; its undefined symbols are checked against an allow-list.
 function(atl_core name)
   atl_library(${name} ${ARGN})
+  set_target_properties(${name} PROPERTIES ATL_CORE ON)
   if(NOT name STREQUAL atl_pure)
     target_link_libraries(${name} PUBLIC atl_pure)
   endif()
