@@ -34,6 +34,12 @@ for copy in {folder}/expected-*; do
     esac
 done
 """
+# The transfer begins when the test removes the file `waiting`.
+WAITING_HOOK = """#!/bin/sh
+[ "$1" = post-restart ] || exec {folder}/hook "$@"
+touch {folder}/waiting
+timeout 60 sh -c "while [ -e {folder}/waiting ]; do sleep 0.02; done"
+"""
 
 
 def run(*words: object) -> str:
@@ -64,8 +70,9 @@ class VmBackup(unittest.TestCase):
         for name in ("files", "tiny"):
             env.rest.post("/storage", storage=name, type="dir", path=str(cls.top / name), content="backup,images")
         (cls.top / "work").mkdir()
-        (cls.top / "work" / "hook").write_text(HOOK.format(folder=cls.top / "work"))
-        (cls.top / "work" / "hook").chmod(0o755)
+        for name, text in (("hook", HOOK), ("waiting-hook", WAITING_HOOK)):
+            (cls.top / "work" / name).write_text(text.format(folder=cls.top / "work"))
+            (cls.top / "work" / name).chmod(0o755)
 
     # --- helpers ---
 
@@ -322,6 +329,43 @@ class VmBackup(unittest.TestCase):
         self.do("qemu", 150, "status", "start")
         self.env.rest.wait(self.env.rest.put(self.env.path("qemu", 150, "resize"), disk="scsi0", size="+1M"))
 
+    def back_up_while_erasing(self, vmid: int, storage: str) -> str:
+        """The guest zeroes, trims and overwrites blocks after the backup's moment, and before the mover reads them."""
+        self.qemu_io(vmid, "flush")
+        upid = self.start_exact_backup(vmid, storage, ("scsi0",), "waiting-hook")
+        wait_for("the moment of the backup", 60, (self.top / "work" / "waiting").exists)
+        # In this order: all data of a chunk, twice; the first cluster, the middle and a part of a cluster of a full chunk.
+        for command in ("write -z -u 0 128k", "discard 4M 128k", "write -z 8M 64k", "discard 9M 1M", "write -z 10244k 4k",
+                        "write -P 9 11M 64k", "write -P 9 12M 64k", "flush"):
+            self.qemu_io(vmid, command)
+        (self.top / "work" / "waiting").unlink()
+        self.assertRaises(subprocess.CalledProcessError, self.assert_same, self.top / "work" / "expected-scsi0",
+                          self.disk(vmid, "scsi0"))
+        return self.check_exact_backup(upid, vmid, storage, ("scsi0",))
+
+    def test_blocks_that_the_guest_zeroes_or_trims_stay_in_the_backup(self) -> None:
+        def fill(vmid: int) -> None:
+            for command in ("write -P 1 0 128k", "write -P 2 4M 128k", "write -P 3 8M 4M"):
+                self.qemu_io(vmid, command)
+        settings = {"memory": 64, "scsihw": "virtio-scsi-pci", "freeze": 1}
+        self.do("qemu", vmid=170, scsi0="local:0.015625,discard=on", **settings)
+        self.do("qemu", vmid=171, scsi0="local:0.015625,discard=on,format=qcow2", **settings)
+        self.do("qemu", vmid=172, scsi0="local:0.015625,discard=on,format=qcow2", **settings)
+        self.write(172, "scsi0", "-P 4 14M 1M")
+        self.do("qemu", 172, "template")
+        self.do("qemu", 172, "clone", newid=173)
+        for vmid in (170, 171, 173):
+            self.do("qemu", vmid, "status", "start")
+            self.addCleanup(self.do, "qemu", vmid, "status", "stop")
+            for storage, kind in (("files", ""), ("plain", ": full"), ("plain", ": incremental")):
+                with self.subTest(vmid=vmid, storage=storage, kind=kind):
+                    fill(vmid)
+                    self.assertIn(kind, self.back_up_while_erasing(vmid, storage))
+            with self.subTest(vmid=vmid, kind="the next backup has the erased blocks"):
+                self.assertIn(": incremental", self.back_up(vmid, "plain"))
+                self.restore(201, "plain", vmid, force=1)
+                self.assert_same(self.disk(vmid, "scsi0"), self.disk(201, "scsi0"))
+
     def test_a_live_restore_runs_on_the_backup(self) -> None:
         live = {"live-restore": 1, "force": 1}
         self.do("qemu", vmid=160, memory=64, scsihw="virtio-scsi-pci", scsi0="local:0.01", sata0="local:0.01", freeze=1,
@@ -404,20 +448,28 @@ class VmBackup(unittest.TestCase):
         self.assertEqual(self.status(LIVE), "running")
         self.assertNotEqual(self.env.qemu_pids(), pids)
 
-    def back_up_exactly(self, storage: str) -> str:
+    def start_exact_backup(self, vmid: int, storage: str, drives: tuple[str, ...], hook: str) -> str:
         work = self.top / "work"
-        for drive in ("virtio1", "scsi0"):
+        for old in work.glob("expected-*"):
+            old.unlink()
+        for drive in drives:
             (work / f"disk-{drive}").unlink(missing_ok=True)
-            (work / f"disk-{drive}").symlink_to(self.disk(LIVE, drive))
+            (work / f"disk-{drive}").symlink_to(self.disk(vmid, drive))
             (work / f"expected-{drive}").touch()
         time.sleep(1 - time.time() % 1)
-        upid = self.env.atoll("--output", "json", "--no-follow", "api", "create", self.env.path("vzdump"), "--vmid", str(LIVE),
-                              "--storage", storage, "--mode", "suspend", "--script", str(work / "hook")).stdout.strip('"\n')
+        return self.env.atoll("--output", "json", "--no-follow", "api", "create", self.env.path("vzdump"), "--vmid", str(vmid),
+                              "--storage", storage, "--mode", "suspend", "--script", str(work / hook)).stdout.strip('"\n')
+
+    def check_exact_backup(self, upid: str, vmid: int, storage: str, drives: tuple[str, ...]) -> str:
         self.env.rest.wait(upid)
-        self.restore(201, storage, LIVE, force=1)
-        for drive in ("virtio1", "scsi0"):
-            self.assert_same(work / f"expected-{drive}", self.disk(201, drive))
+        self.restore(201, storage, vmid, force=1)
+        for drive in drives:
+            self.assert_same(self.top / "work" / f"expected-{drive}", self.disk(201, drive))
         return self.log(upid)
+
+    def back_up_exactly(self, storage: str) -> str:
+        drives = ("virtio1", "scsi0")
+        return self.check_exact_backup(self.start_exact_backup(LIVE, storage, drives, "hook"), LIVE, storage, drives)
 
     def back_up_under_load(self) -> None:
         self.back_up_exactly("files")

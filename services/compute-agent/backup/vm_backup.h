@@ -40,7 +40,7 @@ struct compute_vm_helper {
 struct compute_vm_mover {
     struct compute_vm_task *worker;
     Atoll__Backup__V1__ImageJob *job;
-    int fds[COMPUTE_VM_BACKUP_DISKS_MAX + 1];
+    int fds[2 * COMPUTE_VM_BACKUP_DISKS_MAX + 1]; /* the archive; each disk and its scratch file */
     size_t fd_count;
     struct compute_vm_helper main;
     struct compute_vm_helper servers[COMPUTE_VM_BACKUP_DISKS_MAX]; /* qemu-nbd */

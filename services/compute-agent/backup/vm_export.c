@@ -9,6 +9,7 @@
  * paused. And QEMU aborts if an NBD client disconnects, so it holds a copy of the client's socket itself.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -220,6 +221,12 @@ enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
                                         const struct compute_vm_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = mover->worker;
+    if (source->scratch_fd >= 0) {
+        int scratch = fcntl(source->scratch_fd, F_DUPFD_CLOEXEC, 0);
+        if (scratch < 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot pass on the scratch file: %s", strerror(errno));
+        pb_backup_image_disk_set_scratch_fd(source->image, compute_vm_mover_pass(mover, scratch));
+    }
     int fd = compute_vm_socket_connect(compute_vm_socket_path(worker, "nbd.sock"));
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot connect to QEMU's NBD server: %s", strerror(errno));

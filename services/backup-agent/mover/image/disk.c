@@ -1,6 +1,10 @@
 /*
  * Reads and writes the guest's disks, as raw images or over NBD. The helper never sends an NBD
  * disconnect: QEMU 7.2 aborts if the client of a disk with an iothread disconnects.
+ *
+ * A running guest's disk is exported as a view: QEMU saves each cluster to a scratch file before the guest
+ * changes it. If a request covers a saved cluster and then an unsaved one, QEMU 7.2 answers for both from the
+ * live disk. So each read of a view covers one cluster, and the map of a view includes the scratch file.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +18,7 @@
 #include "image.h"
 #include "io/fs.h"
 
-enum { RANGE_MAX = 1 << 30, SPARSE_BLOCK = 65536, REPLY_WAIT_MS = 5 };
+enum { RANGE_MAX = 1 << 30, SPARSE_BLOCK = 65536, VIEW_CLUSTER = 65536, REPLY_WAIT_MS = 5 };
 
 static pthread_mutex_t nbd_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool is_halting;
@@ -155,10 +159,15 @@ enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_a
     struct scan scan = new_scan(disk, LIBNBD_CONTEXT_BASE_ALLOCATION, arena);
     scan.flag = LIBNBD_STATE_ZERO;
     disk->has_data = scan.chunks;
-    if (disk->nbd != NULL)
-        return scan_export(disk, &scan, err);
-    scan_file(disk->spec->fd, &scan);
-    return ATL_OK;
+    if (disk->nbd == NULL) {
+        scan_file(disk->spec->fd, &scan);
+        return ATL_OK;
+    }
+    enum atl_code code = scan_export(disk, &scan, err);
+    /* This comes second: a cluster that the view has wrongly reported as zero was saved before that. */
+    if (disk->spec->has_scratch_fd)
+        scan_file(disk->spec->scratch_fd, &scan);
+    return code;
 }
 
 enum atl_code backup_image_disk_changes(const struct backup_image_disk *disk, struct atl_arena *arena,
@@ -202,6 +211,36 @@ static bool read_file(int fd, uint64_t offset, uint8_t *data, size_t size)
     return true;
 }
 
+// NOLINTNEXTLINE(readability-non-const-parameter): libnbd defines the signature
+static int on_cluster(void *user, const void *data, size_t size, uint64_t at, unsigned status, int *error)
+{
+    (void)user, (void)data, (void)size, (void)at, (void)status, (void)error; /* libnbd has stored the data */
+    return 0;
+}
+
+/* The requests are in flight together. With the flag DF, QEMU does not look for holes in each cluster. */
+static int read_view(struct nbd_handle *nbd, uint64_t offset, uint8_t *data, size_t size)
+{
+    const nbd_chunk_callback handler = {.callback = on_cluster};
+    int64_t cookies[BACKUP_IMAGE_CHUNK / VIEW_CLUSTER];
+    size_t count = 0;
+    atl_assert(offset % VIEW_CLUSTER == 0 && size <= BACKUP_IMAGE_CHUNK);
+    for (size_t at = 0; at < size; at += VIEW_CLUSTER) {
+        cookies[count] =
+            nbd_aio_pread_structured(nbd, data + at, size - at < VIEW_CLUSTER ? size - at : VIEW_CLUSTER,
+                                     offset + at, handler, NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_DF);
+        if (cookies[count++] < 0)
+            return -1;
+    }
+    while (nbd_aio_in_flight(nbd) > 0)
+        if (nbd_poll(nbd, -1) < 0)
+            return -1;
+    for (size_t i = 0; i < count; i++)
+        if (nbd_aio_command_completed(nbd, (uint64_t)cookies[i]) != 1)
+            return -1;
+    return 0;
+}
+
 enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint64_t offset, void *data,
                                      size_t size, bool *ret_zero, struct atl_error *err)
 {
@@ -211,7 +250,8 @@ enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint6
     if (disk->nbd == NULL)
         return read_file(disk->spec->fd, offset, data, size) ? ATL_OK : fail_disk(disk, "read", err);
     begin_request();
-    if (!end_request(nbd_pread(disk->nbd, data, size, offset, 0)))
+    if (!end_request(disk->spec->has_scratch_fd ? read_view(disk->nbd, offset, data, size)
+                                                : nbd_pread(disk->nbd, data, size, offset, 0)))
         return fail_disk(disk, "read", err);
     trim_range(disk, offset, size);
     return ATL_OK;
