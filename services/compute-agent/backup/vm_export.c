@@ -89,8 +89,11 @@ static enum atl_code find_disk(struct compute_vm_task *worker, struct compute_vm
         if (node == NULL || !has_prefix(atl_arena_format(&worker->arena, "%s/", path), folder))
             continue;
         const char *driver = compute_json_text(node, "drv");
-        if (!compute_list_has("raw,qcow2,vmdk", driver))
+        enum compute_block_role role = compute_block_role_of(driver);
+        if (role == COMPUTE_BLOCK_FILTER)
             return atl_fail(err, ATL_E_CONFLICT, NULL, "another job is using %s (%s)", name, driver);
+        if (role != COMPUTE_BLOCK_IMAGE)
+            return atl_fail(err, ATL_E_IO, NULL, "%s: cannot back up QEMU's block driver '%s'", name, driver);
         source->device = path;
         source->node = atl_arena_strdup(&worker->arena, compute_json_text(node, "node-name"));
         source->image->size_bytes =

@@ -286,23 +286,53 @@ static bool has_path(struct capture *capture, struct json_object *node, const ch
            (strncmp(file, "json:", strlen("json:")) == 0 && strstr(file, quote(capture, path)) != NULL);
 }
 
-static enum atl_code find_node(struct capture *capture, struct compute_replica_disk *disk,
-                               struct json_object *nodes, struct atl_error *err)
+/* Returns the node of the guest's device, or NULL if the guest is stopped or a filter lies on the image. */
+static struct json_object *find_device_node(struct capture *capture, const char *path,
+                                            struct json_object *devices)
 {
+    for (size_t i = 0; i < length_of(devices); i++) {
+        struct json_object *node = json_object_object_get(json_object_array_get_idx(devices, i), "inserted");
+        if (compute_block_role_of(text_of(node, "drv")) == COMPUTE_BLOCK_IMAGE &&
+            has_path(capture, node, path))
+            return node;
+    }
+    return NULL;
+}
+
+/* Returns the node of the image's format. A raw image may have only the node of its file. */
+static struct json_object *find_image_node(struct capture *capture, const struct compute_replica_disk *disk,
+                                           struct json_object *nodes)
+{
+    struct json_object *file = NULL;
     for (size_t i = 0; i < length_of(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        if (strcmp(text_of(node, "drv"), disk->format) != 0 || !has_path(capture, node, disk->path))
+        const char *driver = text_of(node, "drv");
+        if (compute_block_role_of(driver) != COMPUTE_BLOCK_IMAGE || !has_path(capture, node, disk->path))
             continue;
-        disk->node = atl_arena_strdup(&capture->worker->arena, text_of(node, "node-name"));
-        return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
+        if (strcmp(driver, disk->format) == 0)
+            return node;
+        file = node;
     }
-    return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
+    return strcmp(disk->format, "raw") == 0 ? file : NULL;
+}
+
+static enum atl_code find_node(struct capture *capture, struct compute_replica_disk *disk,
+                               struct json_object *devices, struct json_object *nodes, struct atl_error *err)
+{
+    struct json_object *node = find_device_node(capture, disk->path, devices);
+    if (node == NULL)
+        node = find_image_node(capture, disk, nodes);
+    if (node == NULL)
+        return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
+    disk->node = atl_arena_strdup(&capture->worker->arena, text_of(node, "node-name"));
+    return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
 }
 
 /* Finds the node and the bitmap of each disk, and removes obsolete bitmaps. */
 static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
 {
     struct compute_replica_sync *sync = capture->sync;
+    struct json_object *devices = NULL;
     struct json_object *nodes = NULL;
     enum atl_code code = lock_capture(capture, err);
     if (code == ATL_OK && !capture->running)
@@ -315,11 +345,14 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
             code = open_image(capture, atl_arena_format(&capture->worker->arena, "disk-%zu", i), disk->format,
                               disk->path, compute_volume_is_linked(disk->volid), err);
     }
+    if (code == ATL_OK && capture->running)
+        code = query(capture, "query-block", "{}", &devices, err);
     if (code == ATL_OK)
         code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &nodes, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
         if (sync->disks[i].writer == COMPUTE_REPLICA_QEMU)
-            code = find_node(capture, &sync->disks[i], nodes, err);
+            code = find_node(capture, &sync->disks[i], devices, nodes, err);
+    json_object_put(devices);
     json_object_put(nodes);
     return code;
 }

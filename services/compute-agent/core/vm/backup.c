@@ -80,6 +80,15 @@ int64_t compute_bitmap_time(const char *name, const char *prefix)
     return dash != NULL && strncmp(name, prefix, strlen(prefix)) == 0 ? strtoll(dash + 1, NULL, 10) : -1;
 }
 
+enum compute_block_role compute_block_role_of(const char *driver)
+{
+    if (compute_list_has("raw,qcow2,vmdk,file,host_device", driver))
+        return COMPUTE_BLOCK_IMAGE;
+    if (compute_list_has("copy-before-write,copy-on-read,mirror_top,commit_top", driver))
+        return COMPUTE_BLOCK_FILTER;
+    return COMPUTE_BLOCK_UNKNOWN;
+}
+
 bool compute_bitmap_is_backup(const char *name)
 {
     return strncmp(name, BITMAP_PREFIX, strlen(BITMAP_PREFIX)) == 0 && strpbrk(name, "\"\\") == NULL;

@@ -39,6 +39,15 @@ struct compute_bitmap_copy {
 /* Returns the arguments of a QMP transaction that creates the copy. If it fails, no empty bitmap remains. */
 char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena);
 
+enum compute_block_role {
+    COMPUTE_BLOCK_IMAGE,  /* presents the content of a volume */
+    COMPUTE_BLOCK_FILTER, /* a job has put it on top of the image, and removes it at its end */
+    COMPUTE_BLOCK_UNKNOWN,
+};
+/* Classifies a block node of QEMU by its driver. Newer libvirt gives a raw image only the node of its file.
+ */
+enum compute_block_role compute_block_role_of(const char *driver);
+
 /* --- restore --- */
 
 struct compute_restore_input {
