@@ -57,10 +57,12 @@ install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll COMPO
 install(FILES package/associate/atoll-associate.1 DESTINATION share/man/man1 COMPONENT associate)
 install(PROGRAMS package/node-name DESTINATION libexec/atoll RENAME atoll-node-name COMPONENT associate)
 
-# Turns a section of packages.txt into a dependency list.
+# Turns a section of packages.txt into a dependency list for the release of Debian that builds the package.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packages.txt)
 function(atl_depends section ret)
-  file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/packages.txt lines REGEX "^${section} ")
-  list(TRANSFORM lines REPLACE "^${section} +" "")
+  cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_ID)
+  file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/packages.txt lines REGEX "^${section} [^ ]+( ${release})?$")
+  list(TRANSFORM lines REPLACE "^[a-z]+ ([^ ]+).*$" "\\1")
   list(JOIN lines ", " text)
   set(${ret} "${text}, systemd" PARENT_SCOPE)
 endfunction()

@@ -5,6 +5,9 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)
 
+# shellcheck disable=SC1091
+release=$(. /etc/os-release && echo "${VERSION_ID:-}")
+
 missing=()
 for section in "$@"; do
     while read -r name; do
@@ -13,7 +16,7 @@ for section in "$@"; do
             continue
         fi
         [ "$(dpkg-query -W -f '${Status}' "$name" 2>/dev/null)" = "install ok installed" ] || missing+=("$name")
-    done < <(awk -v s="$section" '$1 == s { print $2 }' "$here/deploy/packages.txt")
+    done < <(awk -v s="$section" -v r="$release" '$1 == s && (NF == 2 || $3 == r) { print $2 }' "$here/deploy/packages.txt")
 done
 [ ${#missing[@]} -gt 0 ] || exit 0
 
