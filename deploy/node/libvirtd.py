@@ -40,8 +40,9 @@ def write(node):
                   'unix_sock_rw_perms = "0700"\nauth_unix_ro = "none"\nauth_unix_rw = "none"\n'
                   'max_clients = 200\nlog_outputs = "3:stderr"\n')
     with open(os.path.join(config, "qemu.conf"), "w", encoding="utf-8") as out:
+        # Without max_core, newer libvirt raises QEMU's limit, which fails where root lacks CAP_SYS_RESOURCE.
         out.write('security_driver = "none"\nuser = "libvirt-qemu"\ngroup = "kvm"\ndynamic_ownership = 1\n'
-                  'remember_owner = 0\nnamespaces = [ ]\nstdio_handler = "file"\n')
+                  'max_core = 0\nremember_owner = 0\nnamespaces = [ ]\nstdio_handler = "file"\n')
     supervisor.write_service(os.path.join(node.service_dir, "libvirtd"), "libvirt's engine for virtual machines",
                              ["/usr/sbin/libvirtd", "--pid-file", os.path.join(node.private, "libvirt", "pid")],
                              os.path.join(node.log_dir, "libvirtd"))
