@@ -29,6 +29,8 @@ install(FILES package/node/atoll-node-name.8 DESTINATION share/man/man8)
 install(PROGRAMS package/first-start DESTINATION libexec/atoll RENAME atoll-first-start)
 install(PROGRAMS package/guests-down DESTINATION libexec/atoll RENAME atoll-guests-down)
 install(PROGRAMS package/foreign-units DESTINATION libexec/atoll RENAME atoll-foreign-units)
+install(PROGRAMS node/keep-firmware.sh DESTINATION libexec/atoll RENAME atoll-keep-firmware)
+install(FILES package/node/apparmor DESTINATION /etc/apparmor.d/abstractions/libvirt-qemu.d RENAME atoll)
 install(FILES ${ATL_PACKAGE}/atoll.sysusers DESTINATION lib/sysusers.d RENAME atoll.conf)
 install(FILES ${ATL_PACKAGE}/atoll.tmpfiles DESTINATION lib/tmpfiles.d RENAME atoll.conf)
 install(FILES ${ATL_PACKAGE}/atoll.rules DESTINATION share/polkit-1/rules.d RENAME 50-atoll.rules)
@@ -97,6 +99,8 @@ Atoll runs QEMU virtual machines and LXC containers on one host or in a
 cluster with high availability. It has a REST API and a command line.
 
 This package contains the services and the command line of a node.")
+list(APPEND CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/package/node/conffiles
+  ${CMAKE_CURRENT_SOURCE_DIR}/package/node/triggers)
 atl_depends("(run|package)" CPACK_DEBIAN_NODE_PACKAGE_DEPENDS)
 set(CPACK_DEBIAN_NODE_PACKAGE_CONFLICTS "atoll-witness, atoll-associate")
 set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "etcd-server, corosync, corosync-qdevice, libnss3-tools")

@@ -170,6 +170,7 @@ class Node:
         os.makedirs(self.service_dir, exist_ok=True)
         os.makedirs(self.log_dir, exist_ok=True)
         layout.install_pam_helper(self.bin_dir, self.state_dir)
+        subprocess.run([os.path.join(layout.TOP, "deploy", "node", "keep-firmware.sh"), self.state_dir], check=True)
         self.write_interfaces()
         supervisor.write_services(self)
         daemons.write(self)
