@@ -171,7 +171,8 @@ enum atl_code compute_vm_sync_memory(struct compute_vm_task *worker, const char 
 }
 
 /* libvirt runs the XML as root, and a user can attach the volume to a guest. Hence the digest. */
-enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, struct atl_error *err)
+enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                        struct atl_error *err)
 {
     const Atoll__Qemu__V1__File *saved = worker->memory;
     char *xml = atl_arena_alloc(&worker->arena, COMPUTE_MEMORY_HEADER_MAX + 1);
@@ -190,7 +191,8 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, struct a
         return atl_fail(err, ATL_E_STATE, NULL, "the memory in '%s' was changed, or was not saved by Atoll",
                         saved->state->vmstate);
     atl_task_log(worker->task, "restoring the memory from '%s'", saved->state->vmstate);
-    return worker->driver->volumes->restore(worker->hypervisor, path, xml, err);
+    const char *here = compute_domain_move_firmware(xml, machine->ovmf_code, &worker->arena);
+    return worker->driver->volumes->restore(worker->hypervisor, path, here, err);
 }
 
 /* --- hibernation --- */

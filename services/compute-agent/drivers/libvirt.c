@@ -1,5 +1,6 @@
 /* Virtual machines as transient libvirt domains. */
 #include <dirent.h>
+#include <glob.h>
 #include <json-c/json.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -265,6 +266,25 @@ static struct compute_pause libvirt_why_paused(void *self, uint32_t vmid)
 
 /* --- life cycle --- */
 
+/* libvirt finds the program through these descriptions. */
+static bool has_virtiofsd(void)
+{
+    glob_t found = {0};
+    int result = glob("{/etc,/usr/share}/qemu/vhost-user/*virtiofsd*.json", GLOB_BRACE, NULL, &found);
+    globfree(&found);
+    return result == 0;
+}
+
+enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl_error *err, const char *what)
+{
+    struct libvirt *libvirt = self;
+    enum atl_code code = libvirt_fail(err, what); /* the next call resets libvirt's error */
+    ATL_FREE_AT_EXIT char *capabilities =
+        virConnectGetDomainCapabilities(libvirt->connection, NULL, NULL, NULL, "qemu", 0);
+    const char *missing = compute_domain_missing_package(xml, capabilities, has_virtiofsd());
+    return missing != NULL ? atl_fail(err, code, NULL, "%s: %s", what, missing) : code;
+}
+
 static enum atl_code libvirt_start(void *self, uint32_t vmid, const char *xml, bool paused,
                                    struct atl_error *err)
 {
@@ -272,7 +292,7 @@ static enum atl_code libvirt_start(void *self, uint32_t vmid, const char *xml, b
     (void)vmid; /* its name is in the XML */
     DOMAIN_FREE_AT_EXIT virDomainPtr domain =
         virDomainCreateXML(libvirt->connection, xml, paused ? VIR_DOMAIN_START_PAUSED : 0);
-    return domain != NULL ? ATL_OK : libvirt_fail(err, "start failed");
+    return domain != NULL ? ATL_OK : compute_libvirt_fail_start(self, xml, err, "start failed");
 }
 
 enum power_action { DESTROY, POWER_BUTTON, RESET, SUSPEND, RESUME };

@@ -16,6 +16,7 @@
 #define virConnectDomainEventDeregisterAny   ATL_LAZY(LIBVIRT, virConnectDomainEventDeregisterAny)
 #define virConnectDomainEventRegisterAny     ATL_LAZY(LIBVIRT, virConnectDomainEventRegisterAny)
 #define virConnectGetAllDomainStats          ATL_LAZY(LIBVIRT, virConnectGetAllDomainStats)
+#define virConnectGetDomainCapabilities      ATL_LAZY(LIBVIRT, virConnectGetDomainCapabilities)
 #define virConnectIsAlive                    ATL_LAZY(LIBVIRT, virConnectIsAlive)
 #define virConnectOpen                       ATL_LAZY(LIBVIRT, virConnectOpen)
 #define virConnectSetKeepAlive               ATL_LAZY(LIBVIRT, virConnectSetKeepAlive)

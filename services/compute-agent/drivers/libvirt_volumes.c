@@ -37,7 +37,7 @@ static enum atl_code libvirt_pass_fd(void *self, uint32_t vmid, int fd, struct a
 static enum atl_code libvirt_restore(void *self, const char *path, const char *xml, struct atl_error *err)
 {
     if (virDomainRestoreFlags(compute_libvirt_connection(self), path, xml, VIR_DOMAIN_SAVE_PAUSED) < 0)
-        return compute_libvirt_fail(err, "cannot restore the memory");
+        return compute_libvirt_fail_start(self, xml, err, "cannot restore the memory");
     return ATL_OK;
 }
 

@@ -10,6 +10,9 @@ ATL_MUST_CHECK enum atl_code compute_libvirt_find(void *self, uint32_t vmid, vir
                                                   struct atl_error *err);
 virConnectPtr compute_libvirt_connection(void *self);
 enum atl_code compute_libvirt_fail(struct atl_error *err, const char *what);
+/* The same after a failed start of this domain. It names a missing package, if that is the cause. */
+enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl_error *err,
+                                         const char *what);
 
 extern const struct compute_volume_driver compute_libvirt_volumes;
 

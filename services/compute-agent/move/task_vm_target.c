@@ -237,7 +237,8 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     for (size_t i = 0;
          is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
         compute_vm_give_to_qemu(worker, machine->volumes[i].path);
-    enum atl_code code = compute_move_xml(prepare->xml, texts, count, &worker->arena, &xml, err);
+    const char *domain = compute_domain_move_firmware(prepare->xml, machine->ovmf_code, &worker->arena);
+    enum atl_code code = compute_move_xml(domain, texts, count, &worker->arena, &xml, err);
     if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml.data, true, err);
     target->started = code == ATL_OK;

@@ -3,8 +3,10 @@
 
 #include <dirent.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
+#include "core/vm/request.h"
 
 enum { CASES_MAX = 256 };
 
@@ -132,11 +134,58 @@ static void texts_of_any_bytes_stay_inside_their_element(void **state)
                         "<a b='&apos;&quot;&lt;&gt;&amp;&#10;?\?\xc3\xa9?\?\?'>]]&gt;&lt;/a&gt;?\?\?</a>\n");
 }
 
+static void a_domain_takes_the_same_firmware_from_another_folder(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char xml[] = "<os><loader type='pflash'>/usr/share/OVMF/OVMF_CODE.fd</loader></os>";
+    assert_string_equal(compute_domain_move_firmware(xml, "/a&b/OVMF_CODE.fd", &arena),
+                        "<os><loader type='pflash'>/a&amp;b/OVMF_CODE.fd</loader></os>");
+    assert_string_equal(compute_domain_move_firmware(xml, "/a/OVMF_CODE_4M.fd", &arena), xml);
+    assert_string_equal(compute_domain_move_firmware(xml, "/a/CODE.fd", &arena), xml);
+    assert_string_equal(compute_domain_move_firmware(xml, NULL, &arena), xml);
+    assert_string_equal(compute_domain_move_firmware("<os/>", "/a/OVMF_CODE.fd", &arena), "<os/>");
+}
+
+static void a_package_is_missing_only_if_the_domain_needs_it(void **state)
+{
+    (void)state;
+    static const char spice[] = "<graphics type='spice'/>";
+    static const char folder[] = "<driver type='virtiofs'/>";
+    static const char plain[] = "<value>vnc</value><value>vga</value>";
+    assert_non_null(strstr(compute_domain_missing_package(spice, plain, true), "qemu-system-modules-spice"));
+    assert_non_null(strstr(compute_domain_missing_package(folder, plain, false), "package virtiofsd"));
+    assert_null(compute_domain_missing_package(spice, "<value>spice</value><value>qxl</value>", false));
+    assert_null(compute_domain_missing_package(spice, NULL, false));
+    assert_null(compute_domain_missing_package(folder, plain, true));
+    assert_null(compute_domain_missing_package("<graphics type='vnc'/>", plain, false));
+}
+
+static void only_a_new_empty_efi_disk_gets_the_type_4m(void **state)
+{
+    (void)state;
+    static const char *const requests[][2] = {{"local:1", "4m"},
+                                              {"local:1,efitype=2m", "2m"},
+                                              {"local:100/vm-100-disk-0.raw", ""},
+                                              {"local:0,import-from=local:100/vm-100-disk-0.raw", ""}};
+    for (size_t i = 0; i < ATL_COUNT(requests); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        Atoll__Qemu__V1__Config set = pb_qemu_config();
+        struct atl_error error = {0};
+        assert_atl_ok(compute_setting_set(&set, "efidisk0", requests[i][0], &arena, &error), &error);
+        compute_request_normalize(&set, &arena);
+        assert_string_equal(set.efidisk0->efitype != NULL ? set.efidisk0->efitype : "", requests[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_case_gives_its_recorded_domain),
         cmocka_unit_test(texts_of_any_bytes_stay_inside_their_element),
+        cmocka_unit_test(a_domain_takes_the_same_firmware_from_another_folder),
+        cmocka_unit_test(a_package_is_missing_only_if_the_domain_needs_it),
+        cmocka_unit_test(only_a_new_empty_efi_disk_gets_the_type_4m),
     };
     return cmocka_run_group_tests(tests, find_cases, free_cases);
 }

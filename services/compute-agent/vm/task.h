@@ -54,7 +54,9 @@ ATL_MUST_CHECK enum atl_code compute_vm_write_config(struct compute_vm_task *wor
 /* --- saved memory and clones (in disks/) --- */
 
 /* Starts QEMU, paused, from worker->memory. */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker,
+                                                       const struct compute_machine *machine,
+                                                       struct atl_error *err);
 /* Continues a hibernated guest. */
 ATL_MUST_CHECK enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err);
 /* Removes the memory of a hibernation, and its lock. */

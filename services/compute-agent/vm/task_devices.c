@@ -137,8 +137,28 @@ static enum atl_code find_slots(struct search *search, const Atoll__Qemu__V1__Co
     return code;
 }
 
-static enum atl_code find_firmware(const Atoll__Qemu__V1__Config *config, struct compute_machine *machine,
-                                   struct atl_error *err)
+static bool has_firmware(const struct compute_machine *machine)
+{
+    return access(machine->ovmf_code, R_OK) == 0 && access(machine->ovmf_vars, R_OK) == 0;
+}
+
+/* deploy/node/keep-firmware.sh makes this copy while the package ovmf has the files. */
+static enum atl_code find_kept_firmware(struct compute_vm_task *worker, struct compute_machine *machine,
+                                        struct atl_error *err)
+{
+    const char *folder = atl_arena_format(&worker->arena, "%s/firmware", atl_task_state_dir(worker->task));
+    machine->ovmf_code = atl_arena_format(&worker->arena, "%s%s", folder, strrchr(machine->ovmf_code, '/'));
+    machine->ovmf_vars = atl_arena_format(&worker->arena, "%s%s", folder, strrchr(machine->ovmf_vars, '/'));
+    if (has_firmware(machine))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_ABSENT, "efidisk0",
+                    "efidisk0: efitype=2m needs the package ovmf of Debian 12, or its OVMF_CODE.fd and "
+                    "OVMF_VARS.fd in %s; or create a new EFI disk with efitype=4m",
+                    folder);
+}
+
+static enum atl_code find_firmware(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                                   struct compute_machine *machine, struct atl_error *err)
 {
     static const char *const names[] = {"efidisk0", "tpmstate0"};
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
@@ -156,11 +176,13 @@ static enum atl_code find_firmware(const Atoll__Qemu__V1__Config *config, struct
     compute_ovmf_files(config, &machine->ovmf_code, &machine->ovmf_vars);
     if (compute_uses_snp(config)) /* check_encryption() first looks for the hardware */
         return ATL_OK;
-    if (access(machine->ovmf_code, R_OK) != 0 || access(machine->ovmf_vars, R_OK) != 0)
-        return atl_fail(err, ATL_E_ABSENT, "bios", "%s on this node",
-                        compute_is_arm(config) ? "arch=aarch64 needs the Debian package qemu-efi-aarch64"
-                                               : "bios=ovmf needs the Debian package ovmf");
-    return ATL_OK;
+    if (has_firmware(machine))
+        return ATL_OK;
+    if (compute_uses_small_ovmf(config))
+        return find_kept_firmware(worker, machine, err);
+    return atl_fail(err, ATL_E_ABSENT, "bios", "%s on this node",
+                    compute_is_arm(config) ? "arch=aarch64 needs the Debian package qemu-efi-aarch64"
+                                           : "bios=ovmf needs the Debian package ovmf");
 }
 
 /* A file that was edited by hand has not passed the checks that the lookups rely on. */
@@ -197,7 +219,7 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
         return atl_fail(err, code, search.name, "%s: %s", search.name, error.text);
     machine->devices = search.devices;
     machine->device_count = search.count;
-    return find_firmware(config, machine, err);
+    return find_firmware(worker, config, machine, err);
 }
 
 /* --- preparation --- */

@@ -112,7 +112,7 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     enum atl_code code = compute_vm_prepare_devices(worker, machine, err);
     if (code == ATL_OK && worker->memory != NULL)
-        code = compute_vm_restore_memory(worker, err);
+        code = compute_vm_restore_memory(worker, machine, err);
     else if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
                                      worker->starts_paused || (config->has_freeze && config->freeze), err);

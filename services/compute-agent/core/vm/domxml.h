@@ -98,6 +98,18 @@ uint64_t compute_domain_vcpus(const char *xml);
 /* The files of the package ovmf or qemu-efi-aarch64 that the configuration needs. Firmware without
  * variables has NULL in *ret_vars. */
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars);
+/* True if the configuration needs the 2M firmware, which Debian 13 no longer ships. */
+bool compute_uses_small_ovmf(const Atoll__Qemu__V1__Config *config);
+/*
+ * Returns the domain with its firmware at `path`, if both name a file of the same name. The domain may come
+ * from another node or from before an upgrade. path may be NULL.
+ */
+const char *compute_domain_move_firmware(const char *xml, const char *path, struct atl_arena *arena);
+/*
+ * Returns an error text that names a package which the domain needs and the node lacks, or NULL.
+ * capabilities: libvirt's domain capabilities, or NULL if they are unknown.
+ */
+const char *compute_domain_missing_package(const char *xml, const char *capabilities, bool has_virtiofsd);
 bool compute_uses_snp(const Atoll__Qemu__V1__Config *config);
 bool compute_agent_uses_isa(const Atoll__Qemu__V1__Config *config);
 /* The lowest serial port that is not configured; COMPUTE_SERIAL_PORTS: none. */

@@ -125,3 +125,32 @@ const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena
     }
     return NULL;
 }
+
+const char *compute_domain_move_firmware(const char *xml, const char *path, struct atl_arena *arena)
+{
+    const char *name = path != NULL ? strrchr(path, '/') : NULL;
+    const char *element = strstr(xml, "<loader ");
+    const char *tag_end = element != NULL ? strchr(element, '>') : NULL;
+    const char *end = tag_end != NULL ? strstr(tag_end, "</loader>") : NULL;
+    if (name == NULL || end == NULL)
+        return xml;
+    size_t length = strlen(name);
+    if ((size_t)(end - tag_end) <= length || strncmp(end - length, name, length) != 0)
+        return xml;
+    COMPUTE_XML_AT_EXIT struct compute_xml escaped = {0};
+    compute_xml_element(&escaped, "loader", path);
+    const char *text = escaped.out.data + strlen("<loader>");
+    return atl_arena_format(arena, "%.*s%.*s%s", (int)(tag_end + 1 - xml), xml, (int)strcspn(text, "<"), text,
+                            end);
+}
+
+const char *compute_domain_missing_package(const char *xml, const char *capabilities, bool has_virtiofsd)
+{
+    if (strstr(xml, "<graphics type='spice'") != NULL && capabilities != NULL &&
+        (strstr(capabilities, "<value>spice</value>") == NULL ||
+         strstr(capabilities, "<value>qxl</value>") == NULL))
+        return "vga=qxl needs the Debian package qemu-system-modules-spice on this node";
+    if (strstr(xml, "<driver type='virtiofs'") != NULL && !has_virtiofsd)
+        return "virtiofs needs the Debian package virtiofsd on this node";
+    return NULL;
+}

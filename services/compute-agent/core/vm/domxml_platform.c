@@ -38,6 +38,11 @@ bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config)
            text_is(config->efidisk0->efitype, "4m");
 }
 
+bool compute_uses_small_ovmf(const Atoll__Qemu__V1__Config *config)
+{
+    return !compute_is_arm(config) && config->efidisk0 != NULL && !text_is(config->efidisk0->efitype, "4m");
+}
+
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars)
 {
     if (compute_is_arm(config)) {
@@ -50,7 +55,7 @@ void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_
         *ret_vars = NULL;
         return;
     }
-    bool small = config->efidisk0 != NULL && !text_is(config->efidisk0->efitype, "4m");
+    bool small = compute_uses_small_ovmf(config);
     *ret_code = small ? "/usr/share/OVMF/OVMF_CODE.fd" : "/usr/share/OVMF/OVMF_CODE_4M.fd";
     *ret_vars = small ? "/usr/share/OVMF/OVMF_VARS.fd" : "/usr/share/OVMF/OVMF_VARS_4M.fd";
     if (config->efidisk0 == NULL || !compute_can_secure_boot(config))

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/hardware/catalog.h"
 #include "core/vm/domxml.h"
 #include "pure/ssh_keys.h"
@@ -54,9 +55,24 @@ static void check_snippet(const char *name, const char *volid, struct atl_errors
         atl_errors_add(errors, name, "'%s' is not a snippet; write STORAGE:snippets/NAME", volid);
 }
 
+/* A missing efitype means 2m in stored configurations, so the new default is written out. */
+static void choose_efi_type(Atoll__Qemu__V1__Efidisk0 *disk, struct atl_arena *arena)
+{
+    if (disk == NULL || disk->efitype != NULL || disk->import_from != NULL)
+        return;
+    Atoll__Qemu__V1__Drive drive = pb_qemu_drive();
+    struct compute_new_volume volume;
+    drive.file = disk->file;
+    if (compute_drive_is_new(&drive, &volume))
+        disk->efitype = atl_arena_strdup(arena, "4m");
+}
+
 void compute_request_normalize(Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
 {
-    if (set == NULL || set->cdrom == NULL || compute_setting_given(set, "ide2"))
+    if (set == NULL)
+        return;
+    choose_efi_type(set->efidisk0, arena);
+    if (set->cdrom == NULL || compute_setting_given(set, "ide2"))
         return;
     set->cdrom->media = atl_arena_strdup(arena, "cdrom");
     if (compute_setting_set(set, "ide2", compute_setting_get(set, "cdrom", arena), arena, NULL) == ATL_OK)

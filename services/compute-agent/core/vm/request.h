@@ -4,7 +4,7 @@
 
 #include "core/vm/config.h"
 
-/* Turns `cdrom` into `ide2`. set may be NULL. */
+/* Turns `cdrom` into `ide2`, and gives a new, empty EFI disk the type 4m. set may be NULL. */
 void compute_request_normalize(Atoll__Qemu__V1__Config *set, struct atl_arena *arena);
 
 /* Adds an error for each setting that no user may send. current: the guest's configuration; NULL at creation.
