@@ -95,7 +95,7 @@ make_initrd()
     done | awk '!seen[$0]++' >"$work/modules"
     while read -r module; do
         number=$((number + 1))
-        cp "$module" "$root/mod/$number-$(basename "$module")"
+        xz --decompress --stdout --force "$module" >"$root/mod/$number-$(basename "$module" .xz)" # or copies it
     done <"$work/modules"
     (cd "$root" && find . | LC_ALL=C sort | cpio --quiet -o -H newc) | gzip -9n >"$work/initrd.img"
 }
@@ -135,6 +135,7 @@ make_disk()
 {
     local raw=$work/disk.raw version kernel boot_start=2048 boot_size=49152 root_start=51200 root_size=79872
     kernel=$work/$1
+    [ -e "$kernel/lib" ] || ln -s usr/lib "$kernel/lib" # newer packages keep the modules below /usr
     version=$(basename "$(echo "$kernel"/lib/modules/*)")
     make_initrd "$version" "$kernel"
     make_vm_root
