@@ -221,7 +221,8 @@ class Smoke(unittest.TestCase):
         self.wait_for_gateway()
         self.assertEqual(self.guest_pids(), before)
         now = self.shell(f"systemctl show {' '.join(UNITS)} -p ExecMainStartTimestampMonotonic")
-        profile = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
+        profile = {12: "/etc/apparmor.d/local/abstractions/libvirt-qemu",
+                   13: "/etc/apparmor.d/abstractions/libvirt-qemu.d/atoll"}[self.lab.release]
         self.assertEqual(self.shell(f"grep -c /run/atoll/qemu/ {profile}"), "1")
         self.assertFalse(set(starts.splitlines()) & set(now.splitlines()) - {""}, "a unit runs the old programs")
         self.assertTrue(wait_until(30, lambda: self.running() == {VM: "running", CT: "running"}, 0.5), self.running())

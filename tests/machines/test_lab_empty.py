@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 import support_path  # noqa: F401
-from support import lab_image, manual
+from support import debian, lab_image, manual
 from support.lab import Lab
 from support.lab_machine import Machine, packages
 from support.paths import TOP
@@ -37,7 +37,7 @@ class Empty(Lab):
         os.makedirs(self.share)
         root = os.path.join(self.folder, "builder")
         tree = os.path.join(root, "root", "my atoll")
-        lab_image.bootstrap(root)
+        debian.bootstrap(self.release, root)
         shutil.copytree(TOP, tree, symlinks=True, ignore=shutil.ignore_patterns("build", ".git"))
         lab_image.run("chmod", "-R", "go=", tree)
         lab_image.run("unshare", "--mount", "--pid", "--fork", "--kill-child", f"--root={root}", "--mount-proc",
@@ -46,8 +46,8 @@ class Empty(Lab):
         for pattern in ("release/*.deb", "guest/atoll-*"):
             for path in glob.glob(os.path.join(tree, "build", pattern)):
                 shutil.copy(path, self.share)
-        lab_image.remove(root)
-        lab_image.ready(glob.glob(os.path.join(self.share, "atoll_*.deb"))[0], self.IMAGE)
+        debian.remove(root)
+        lab_image.ready(glob.glob(os.path.join(self.share, "atoll_*.deb"))[0], self.IMAGE, self.release)
 
     def install(self, each: Machine) -> None:
         count = "dpkg-query -W | wc -l"

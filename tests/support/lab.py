@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Callable
 
-from . import lab_image, manual
+from . import debian, lab_image, manual
 from .cli import set_password_args
 from .deploy import cleanup, envfile, guests
 from .lab_machine import Machine, MachineError, free_port, packages
@@ -25,11 +25,13 @@ def all_active(*units: str) -> str:
 
 
 class Lab:
-    IMAGE = lab_image.FOLDER
+    IMAGE = lab_image.FULL
     SETTINGS = "WATCHDOG_OPTIONS=--device identity:i6300ESB\n"
 
-    def __init__(self, name: str = "lab", build_dir: str | None = None, persistent: bool = False) -> None:
-        """A persistent lab outlives this program."""
+    def __init__(self, name: str = "lab", build_dir: str | None = None, persistent: bool = False,
+                 release: int | None = None) -> None:
+        """A persistent lab outlives this program. The release of Debian defaults to that of a running lab, then to
+        ATL_LAB_RELEASE, then to the host's."""
         self.name = name
         self.persistent = persistent
         self.build_dir = build_dir or DEFAULT_BUILD
@@ -42,6 +44,9 @@ class Lab:
                 self.state = json.load(text)
         except (OSError, ValueError):
             self.state = {"machines": 0, "port": 0}
+        self.release = release or self.state.get("release") or int(os.environ.get("ATL_LAB_RELEASE") or debian.host_release())
+        if self.release not in debian.CODENAMES:
+            raise MachineError(f"the lab boots Debian 12 or 13, not {self.release}")
 
     def save(self) -> None:
         os.makedirs(self.folder, mode=0o700, exist_ok=True)
@@ -50,7 +55,8 @@ class Lab:
         os.chmod(self.file, 0o600)
 
     def machines(self) -> list[Machine]:
-        return [Machine(self.folder, i, self.state["port"], self.IMAGE) for i in range(1, self.state["machines"] + 1)]
+        image = lab_image.folder_of(self.IMAGE, self.release)
+        return [Machine(self.folder, i, self.state["port"], image) for i in range(1, self.state["machines"] + 1)]
 
     def machine(self, which: int | str) -> Machine:
         number = int(str(which).removeprefix("l"))
@@ -60,16 +66,26 @@ class Lab:
 
     # --- up ---
 
-    def prepare(self) -> None:
-        """Builds the packages, the disk image and the folder that the machines see as /share."""
+    def make_packages(self) -> dict[str, str]:
+        """Returns {name: file}. The packages for another release than the host's are built in a tree of that release."""
+        if self.release != debian.host_release():
+            builder = debian.Builder(self.release)
+            builder.provide()
+            builder.compile()
+            self.build_dir = builder.build_dir
+            return builder.pack()
         if self.build_dir == DEFAULT_BUILD:
             subprocess.run(["cmake", "--preset", "release"], cwd=TOP, check=True, stdout=subprocess.DEVNULL)
             subprocess.run(["ninja", "-C", self.build_dir, "programs"], check=True, stdout=subprocess.DEVNULL)
+        return packages(self.build_dir)
+
+    def prepare(self) -> None:
+        """Builds the packages, the disk image and the folder that the machines see as /share."""
         os.makedirs(self.share, exist_ok=True)
-        for name, path in packages(self.build_dir).items():
+        for name, path in self.make_packages().items():
             shutil.copy(path, os.path.join(self.share, f"{name}.deb"))
             shutil.copy(path, self.share)  # under the name that the manual uses
-        lab_image.ready(os.path.join(self.share, "atoll.deb"), self.IMAGE)
+        lab_image.ready(os.path.join(self.share, "atoll.deb"), self.IMAGE, self.release)
         guests.make_images(None, None)
         for path in (guests.DISK, guests.TEMPLATE):
             shutil.copy(path, self.share)
@@ -79,7 +95,8 @@ class Lab:
             raise MachineError("a lab is already running; stop it with tests/lab down")
         if not self.persistent:
             cleanup.clean_up_on_sigterm(self.down)
-        self.state = {"machines": count, "port": free_port(), "tokens": {}, "password": secrets.token_urlsafe(15)}
+        self.state = {"machines": count, "port": free_port(), "tokens": {}, "password": secrets.token_urlsafe(15),
+                      "release": self.release}
         self.save()
         self.prepare()
         log(f"lab: booting {count} machines")

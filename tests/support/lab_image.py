@@ -1,33 +1,23 @@
 """The disk images of the lab. They are built from the host's apt sources, and cached until the package list or this file
 changes.
 
-FOLDER holds Debian with systemd and Atoll's dependencies, without Atoll itself. EMPTY holds only Debian, with the
-dependencies in apt's cache, because lab machines have no outside network."""
+Each release has two kinds. FULL holds Debian with systemd and Atoll's dependencies, without Atoll itself. EMPTY holds
+only Debian, with the dependencies in apt's cache, because lab machines have no outside network."""
 import contextlib
 import hashlib
 import json
 import os
-import re
 import shutil
-import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from .debian import bootstrap, packages_of, remove, run
 from .paths import TOP
 
-FOLDER = os.path.join(TOP, "build", "lab")
-EMPTY = os.path.join(TOP, "build", "lab-empty")
-
-
-def section(name: str) -> list[str]:
-    """The Debian packages of one section of deploy/packages.txt."""
-    with open(os.path.join(TOP, "deploy", "packages.txt"), encoding="utf-8") as lines:
-        return [line.split()[1] for line in lines if line.startswith(name + " ")]
-
-
+FULL, EMPTY = "lab", "lab-empty"
 SYSTEM = ["systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "zstd", "linux-image-amd64", "qemu-guest-agent",
           "apparmor", "ifupdown", "procps"]
-FOR_TESTS = [*section("guest"), *section("witness"), "iputils-ping", "quota"]
+FOR_TESTS = ["iputils-ping", "ovmf", "quota"]
 DISK_GIB = 6
 OFF = ["apt-daily.timer", "apt-daily-upgrade.timer", "e2scrub_reap.service", "e2scrub_all.timer", "fstrim.timer",
        "systemd-networkd-wait-online.service", "lxc-net.service", "dpkg-db-backup.timer"]
@@ -39,6 +29,10 @@ NETWORK = {
 }
 
 
+def folder_of(kind: str, release: int) -> str:
+    return os.path.join(TOP, "build", f"{kind}-{release}")
+
+
 def packages(deb: str, *fields: str) -> list[str]:
     """The packages that these fields of the package name."""
     names = set()
@@ -48,26 +42,9 @@ def packages(deb: str, *fields: str) -> list[str]:
     return sorted(names - {""})
 
 
-def sources() -> list[str]:
-    """Returns the host's Debian sources as lines for sources.list."""
-    out = subprocess.run(["apt-get", "indextargets", "--format", "$(ORIGIN) $(REPO_URI) $(CODENAME) $(COMPONENT)",
-                          "Created-By: Packages"], check=True, capture_output=True, text=True).stdout
-    found = sorted({tuple(line.split()[1:]) for line in out.splitlines() if line.startswith("Debian ")})
-    if not found:
-        raise SystemExit("apt has no Debian sources on this machine: run apt-get update")
-    return [f"deb {uri} {suite} {component}" for uri, suite, component in found]
-
-
 def stamp(wanted: Any) -> str:
     with open(__file__, "rb") as own:
         return hashlib.sha256(own.read() + json.dumps(wanted).encode()).hexdigest()
-
-
-def run(*command: str, **options: Any) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, check=False, **options)
-    if done.returncode != 0:
-        raise SystemExit(f"{' '.join(command)[:200]}: exit code {done.returncode}\n{(done.stderr or done.stdout)[-2000:]}")
-    return done.stdout
 
 
 def write(root: str, path: str, text: str) -> None:
@@ -91,24 +68,16 @@ def configure(root: str) -> str:
     return next(name for name in sorted(os.listdir(os.path.join(root, "lib", "modules"))))
 
 
-def bootstrap(target: str, *arguments: str) -> None:
-    """Installs a minimal Debian 12 into a folder, in a private mount namespace."""
-    run("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--aptopt=Acquire::Languages none",
-        "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*", "--dpkgopt=path-exclude=/usr/share/locale/*",
-        *arguments, "bookworm", target, "-", input="\n".join(sources()) + "\n",
-        env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
-
-
-def make(folder: str, installed: list[str], cached: list[str], log: Callable[[str], None]) -> None:
+def make(folder: str, release: int, installed: list[str], cached: list[str], log: Callable[[str], None]) -> None:
     root = os.path.join(folder, "root")
     remove(root)
     os.makedirs(folder, exist_ok=True)
-    log("lab image: installing Debian")
+    log(f"lab image: installing Debian {release}")
     arguments = [f"--include={','.join(installed)}", f"--setup-hook={SMALL_INITRD}"]
     if cached:
         arguments += ["--skip=cleanup/apt", '--customize-hook=chroot "$1" apt-get install --yes --download-only '
                       f"--no-install-recommends {' '.join(cached)}"]
-    bootstrap(root, *arguments)
+    bootstrap(release, root, *arguments)
     log("lab image: writing the disk")
     kernel = configure(root)
     shutil.copy(os.path.join(root, "boot", f"vmlinuz-{kernel}"), os.path.join(folder, "vmlinuz"))
@@ -122,28 +91,21 @@ def make(folder: str, installed: list[str], cached: list[str], log: Callable[[st
     write(folder, "stamp", stamp([installed, cached]))
 
 
-def remove(root: str) -> None:
-    """Deletes a root folder of mmdebstrap. Refuses if anything is still mounted in it."""
-    if os.path.exists(root):
-        if re.search(rf" {re.escape(root)}/", open("/proc/self/mountinfo", encoding="utf-8").read()):
-            raise SystemExit(f"{root}: something is mounted there")
-        shutil.rmtree(root)
-
-
-def contents(deb: str, folder: str) -> tuple[list[str], list[str]]:
+def contents(deb: str, kind: str, release: int) -> tuple[list[str], list[str]]:
     """The packages that are installed in an image, and those in apt's cache."""
-    if folder == EMPTY:
+    if kind == EMPTY:
         return SYSTEM, packages(deb, "Depends")
-    return sorted({*packages(deb, "Depends", "Recommends"), *SYSTEM, *FOR_TESTS}), []
+    return sorted({*packages(deb, "Depends", "Recommends"), *SYSTEM, *packages_of(release, "guest", "witness"), *FOR_TESTS}), []
 
 
-def ready(deb: str, folder: str, log: Callable[[str], None] = print) -> None:
+def ready(deb: str, kind: str, release: int, log: Callable[[str], None] = print) -> None:
     """Builds the image for this package unless the cached image is current."""
-    installed, cached = contents(deb, folder)
+    folder = folder_of(kind, release)
+    installed, cached = contents(deb, kind, release)
     try:
         with open(os.path.join(folder, "stamp"), encoding="utf-8") as text:
             fresh = text.read() == stamp([installed, cached])
     except FileNotFoundError:
         fresh = False
     if not fresh:
-        make(folder, installed, cached, log)
+        make(folder, release, installed, cached, log)

@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, TextIO
 
-from . import lab_image
+from . import debian, lab_image
 
 APPEND = "root=/dev/vda rw console=ttyS0,115200 mitigations=off net.ifnames=0 quiet"
 
@@ -270,4 +270,4 @@ def packages(build_dir: str) -> dict[str, str]:
     for path in glob.glob(os.path.join(build_dir, "*.deb")):
         os.unlink(path)
     lab_image.run("cpack", "-G", "DEB", cwd=build_dir)
-    return {os.path.basename(path).split("_")[0]: path for path in glob.glob(os.path.join(build_dir, "*.deb"))}
+    return debian.package_files(build_dir)
