@@ -107,6 +107,18 @@ class Devices(unittest.TestCase):
             self.power(vmid, "start")
         self.rest.put(self.url(vmid), delete=",".join(settings))
 
+    def start_if_supported(self, vmid: int, device: str, option: str, **settings: Any) -> None:
+        """The VM starts with the option if this QEMU's device has it. Otherwise the error names the option."""
+        if f" {option}=" not in self.env.run("qemu-system-x86_64", "-device", f"{device},help").stdout:
+            self.start_fails(vmid, option, **settings)
+            return
+        self.rest.put(self.url(vmid), **settings)
+        self.start(vmid)
+        pid = self.rest.get(self.url(vmid, "status", "current"))["pid"]
+        self.assertIn(option, self.env.run("cat", f"/proc/{pid}/cmdline").stdout)
+        self.power(vmid, "stop")
+        self.rest.put(self.url(vmid), delete=",".join(settings))
+
     # --- the guest agent ---
 
     def test_agent_queries(self) -> None:
@@ -254,9 +266,8 @@ class Devices(unittest.TestCase):
             self.assertIn(part, self.env.run("cat", f"/proc/{pid}/cmdline").stdout)
         self.power(122, "stop")
         self.rest.put(self.url(122), delete="vga,spice_enhancements", net0="virtio,bridge=vmbr0")
-        # These two need a newer QEMU than that of Debian 12.
-        self.start_fails(122, "guest-phys-bits", cpu="kvm64,guest-phys-bits=39")
-        self.start_fails(122, "host_tunnel", net1="virtio,host-tunnel=1")
+        self.start_if_supported(122, "kvm64-x86_64-cpu", "guest-phys-bits", cpu="kvm64,guest-phys-bits=39")
+        self.start_if_supported(122, "virtio-net-pci", "host_tunnel", net1="virtio,host-tunnel=1")
         start = self.url(122, "status", "start")
         with self.assertRaisesRegex(TaskError, "net5 is not a virtio interface"):
             self.rest.wait(self.rest.post(start, **{"nets-host-mtu": "net5=1400"}))
