@@ -44,7 +44,6 @@ class Confined(unittest.TestCase):
         cls.lab = TcgLab(f"labd{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"), release=13)
         cls.addClassCleanup(cls.lab.down)
         cls.lab.up(2, lambda text: print(text, file=sys.stderr, flush=True))
-        cls.lab.make_cluster()
         cls.first, cls.second = cls.lab.machines()
 
     def assert_confined(self, machine: Machine, vmid: int) -> None:
@@ -68,19 +67,7 @@ class Confined(unittest.TestCase):
         self.first.run(f"qmrestore {archive['volid']} {COPY} --unique 1", timeout=LIMIT_S)
         self.assertEqual(sums(self.first, COPY), self.expected)
 
-    def test_3_the_running_vm_migrates_with_its_disks(self) -> None:
-        self.first.run(f"qm migrate {VM} l2 --online 1 --with-local-disks 1", timeout=LIMIT_S)
-        self.assert_confined(self.second, VM)
-        self.assertEqual(sums(self.second, VM), self.expected)
-
-    def test_4_the_running_vm_is_replicated(self) -> None:
-        rest, job = self.lab.rest(self.second), f"/nodes/l2/replication/{VM}-0"
-        rest.post("/cluster/replication", id=f"{VM}-0", type="local", target="l1", schedule="2200-01-01")
-        wait_for_api("the replication", LIMIT_S, lambda: rest.get(f"{job}/status")["state"] not in ("new", "running"), 2)
-        self.assertEqual(rest.get(f"{job}/status")["state"], "ok", rest.get(f"{job}/log"))
-        self.assertEqual(sums(self.first, VM), self.expected)
-
-    def test_5_a_vm_may_open_the_kept_firmware(self) -> None:
+    def test_3_a_vm_may_open_the_kept_firmware(self) -> None:
         """Only the access matters here, so the VM stays frozen and 4M files stand in for those of Debian 12."""
         self.first.run("set -e; mkdir -m 755 /var/lib/atoll/firmware; cd /var/lib/atoll/firmware; umask 022; "
                        "cp /usr/share/OVMF/OVMF_CODE_4M.fd OVMF_CODE.fd; "
@@ -90,13 +77,26 @@ class Confined(unittest.TestCase):
         self.assert_confined(self.first, UEFI)
         self.first.run(f"qm stop {UEFI}", timeout=LIMIT_S)
 
-    def test_6_a_container_starts(self) -> None:
+    def test_4_a_container_starts(self) -> None:
         template = os.path.basename(guests.TEMPLATE)
         self.first.run(f"cd /share && atoll storage upload local --content vztmpl --filename {template} && "
                        f"pct create {CT} local:vztmpl/{template} --ostype unmanaged --unprivileged 1 --memory 64 "
                        f"--rootfs local:0.0625 && pct start {CT}", timeout=LIMIT_S)
         label = self.first.run(f"cat /proc/$(lxc-info -P /run/atoll/lxc -n {CT} -pH)/attr/current")
         self.assertRegex(label, r"lxc.*\(enforce\)")
+
+    def test_5_the_running_vm_migrates_with_its_disks(self) -> None:
+        self.lab.make_cluster()
+        self.first.run(f"qm migrate {VM} l2 --online 1 --with-local-disks 1", timeout=LIMIT_S)
+        self.assert_confined(self.second, VM)
+        self.assertEqual(sums(self.second, VM), self.expected)
+
+    def test_6_the_running_vm_is_replicated(self) -> None:
+        rest, job = self.lab.rest(self.second), f"/nodes/l2/replication/{VM}-0"
+        rest.post("/cluster/replication", id=f"{VM}-0", type="local", target="l1", schedule="2200-01-01")
+        wait_for_api("the replication", LIMIT_S, lambda: rest.get(f"{job}/status")["state"] not in ("new", "running"), 2)
+        self.assertEqual(rest.get(f"{job}/status")["state"], "ok", rest.get(f"{job}/log"))
+        self.assertEqual(sums(self.first, VM), self.expected)
 
     def test_7_apparmor_has_denied_nothing_and_does_without_the_rules(self) -> None:
         self.assertEqual(denials(self.first) + denials(self.second), [])

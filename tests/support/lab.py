@@ -5,6 +5,7 @@ import secrets
 import shutil
 import subprocess
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 from . import debian, lab_image, manual
 from .cli import set_password_args
@@ -103,13 +104,17 @@ class Lab:
         for machine in self.machines():
             machine.create(self.share)
             machine.power_on()
+        with ThreadPoolExecutor(max_workers=2) as pool:
+            list(pool.map(lambda machine: self.set_up(machine, log), self.machines()))
         for machine in self.machines():
-            machine.wait()
-            machine.set_up()
-            log(f"lab: {machine.name} has booted; installing the package")
-            self.install(machine)
             self.make_admin(machine)
         self.write_env()
+
+    def set_up(self, machine: Machine, log: Callable[[str], None]) -> None:
+        machine.wait()
+        machine.set_up()
+        log(f"lab: {machine.name} has booted; installing the package")
+        self.install(machine)
 
     def make_cluster(self, name: str = "lab") -> None:
         """Joins all machines into a cluster with the first one's users and tokens. Emulation needs long corosync timeouts."""

@@ -13,7 +13,10 @@ from typing import Any, TextIO
 
 from . import debian, lab_image
 
-APPEND = "root=/dev/vda rw console=ttyS0,115200 mitigations=off net.ifnames=0 quiet"
+# On a busy host, an emulated machine misses systemd's limits of 90 s. The security module `bpf` only slows the boot.
+APPEND = ("root=/dev/vda rw console=ttyS0,115200 mitigations=off net.ifnames=0 quiet lsm=landlock,lockdown,yama,apparmor "
+          "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600")
+CPU = "max,erms=off,la57=off"  # TCG emulates these features slowly
 
 
 class MachineError(Exception):
@@ -158,7 +161,7 @@ class Machine:
     def command(self) -> list[str]:
         mac = f"52:54:00:78:00:{self.number:02x}"
         return ["qemu-system-x86_64", "-name", self.name, "-machine", "q35", "-accel", "tcg,thread=multi,tb-size=256",
-                "-cpu", "max", "-smp", "2", "-m", str(self.memory_mib), "-nodefaults", "-display", "none", "-no-user-config",
+                "-cpu", CPU, "-smp", "2", "-m", str(self.memory_mib), "-nodefaults", "-display", "none", "-no-user-config",
                 "-kernel", os.path.join(self.image_folder, "vmlinuz"), "-initrd", os.path.join(self.image_folder, "initrd"),
                 "-append", APPEND, "-device", "virtio-rng-pci", "-device", "virtio-serial-pci",
                 "-drive", f"file={self.path('disk.qcow2')},if=virtio,format=qcow2,cache=unsafe,discard=unmap",
@@ -195,7 +198,7 @@ class Machine:
         while self.pid() is not None:
             time.sleep(0.05)
 
-    def wait(self, seconds: float = 600) -> None:
+    def wait(self, seconds: float = 900) -> None:
         """Waits until the machine has booted and its agent answers."""
         end = time.monotonic() + seconds
         while time.monotonic() < end:
