@@ -1,4 +1,4 @@
-/* Keeps the files of the web page in memory, and answers requests outside the API. */
+/* Keeps the files of the web page and the manual in memory, and answers requests outside the API. */
 #include "site.h"
 
 #include <dirent.h>
@@ -8,53 +8,60 @@
 #include "io/fs.h"
 #include "io/log.h"
 
-enum { OPENAPI_MAX = 16 << 20, FILES_MAX = 512, SITE_BYTES_MAX = 32 << 20 };
+enum { OPENAPI_MAX = 16 << 20, FILES_MAX = 512, PART_BYTES_MAX = 32 << 20, MANUAL_DEPTH = 3 };
 
 static const char text_type[] = "text/plain;charset=UTF-8";
 
-static void read_variant(struct gateway_site *site, const char *path, const char *suffix,
-                         struct gateway_static_variant *variant)
+static void read_variant(const struct gateway_site *site, struct gateway_site_part *part, const char *path,
+                         const char *suffix, struct gateway_static_variant *variant)
 {
     ATL_FREE_AT_EXIT char *name = atl_format("%s%s%s", site->web_folder, path, suffix);
     struct atl_buf content ATL_BUF_AT_EXIT = {0};
     struct atl_error error = {0};
-    size_t space = site->arena.used_bytes < SITE_BYTES_MAX ? SITE_BYTES_MAX - site->arena.used_bytes : 0;
+    size_t space = part->arena.used_bytes < PART_BYTES_MAX ? PART_BYTES_MAX - part->arena.used_bytes : 0;
     enum atl_code code = atl_fs_read(name, space, NULL, &content, &error);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         atl_log(ATL_WARNING, "web-file-unreadable", "%s", error.text);
     if (code != ATL_OK)
         return;
-    variant->bytes = atl_arena_copy(&site->arena, content.data, content.length + 1);
+    variant->bytes = atl_arena_copy(&part->arena, content.data, content.length + 1);
     variant->size = content.length;
-    variant->etag = gateway_static_etag(content.data, content.length, &site->arena);
+    variant->etag = gateway_static_etag(content.data, content.length, &part->arena);
 }
 
-static void read_file(struct gateway_site *site, const char *folder, const char *name)
+static void read_file(const struct gateway_site *site, struct gateway_site_part *part, const char *path)
 {
-    struct gateway_static_file file = {.type = gateway_static_type(name)};
-    if (file.type == NULL || name[0] == '.')
+    struct gateway_static_file file = {.type = gateway_static_type(path)};
+    if (file.type == NULL)
         return;
-    file.path = atl_arena_format(&site->arena, "%s%s", folder, name);
-    if (site->files.count == FILES_MAX) {
+    file.path = atl_arena_strdup(&part->arena, path);
+    if (part->files.count == FILES_MAX) {
         atl_log(ATL_WARNING, "web-file-unreadable", "'%s' has more than %d files; skipping '%s'",
                 site->web_folder, FILES_MAX, file.path);
         return;
     }
-    read_variant(site, file.path, "", &file.variants[GATEWAY_PLAIN]);
-    read_variant(site, file.path, ".gz", &file.variants[GATEWAY_GZIP]);
-    read_variant(site, file.path, ".br", &file.variants[GATEWAY_BROTLI]);
+    read_variant(site, part, file.path, "", &file.variants[GATEWAY_PLAIN]);
+    read_variant(site, part, file.path, ".gz", &file.variants[GATEWAY_GZIP]);
+    read_variant(site, part, file.path, ".br", &file.variants[GATEWAY_BROTLI]);
     if (file.variants[GATEWAY_PLAIN].bytes != NULL)
-        site->files.items[site->files.count++] = file;
+        part->files.items[part->files.count++] = file;
 }
 
-static void read_folder(struct gateway_site *site, const char *folder)
+/* Reads the folder and `depth` levels below it. A name without a dot may be a folder. */
+static void read_folder(const struct gateway_site *site, struct gateway_site_part *part, const char *folder,
+                        int depth)
 {
-    ATL_FREE_AT_EXIT char *path = atl_format("%s%s", site->web_folder, folder);
-    DIR *dir = opendir(path);
+    ATL_FREE_AT_EXIT char *location = atl_format("%s%s", site->web_folder, folder);
+    DIR *dir = opendir(location);
     if (dir == NULL)
         return;
-    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir))
-        read_file(site, folder, entry->d_name);
+    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", folder, entry->d_name);
+        if (strchr(entry->d_name, '.') == NULL && depth > 0)
+            read_folder(site, part, path, depth - 1);
+        else if (entry->d_name[0] != '.')
+            read_file(site, part, path);
+    }
     (void)closedir(dir);
 }
 
@@ -65,29 +72,36 @@ static bool is_same_file(const struct stat *a, const struct stat *b)
 }
 
 /* Keeps the old files while index.html is missing, as it is during a build or an upgrade. */
-static void refresh_files(struct gateway_site *site)
+static void refresh_files(const struct gateway_site *site, struct gateway_site_part *part)
 {
     atl_ns now = atl_loop_now(site->loop);
-    if (site->web_folder == NULL || now < site->check_at)
+    if (site->web_folder == NULL || now < part->check_at)
         return;
-    site->check_at = now + ATL_SECOND;
-    ATL_FREE_AT_EXIT char *path = atl_format("%s/index.html", site->web_folder);
+    part->check_at = now + ATL_SECOND;
+    bool is_manual = part == &site->manual;
+    ATL_FREE_AT_EXIT char *path = atl_format("%s%s/index.html", site->web_folder, is_manual ? "/docs" : "");
     struct stat index;
-    if (stat(path, &index) != 0 || is_same_file(&index, &site->index))
+    if (stat(path, &index) != 0 || is_same_file(&index, &part->index))
         return;
-    site->index = index;
-    atl_arena_done(&site->arena);
-    site->files = (struct gateway_static_files){
-        .items = atl_arena_array(&site->arena, struct gateway_static_file, FILES_MAX)};
-    read_folder(site, "/");
-    read_folder(site, "/assets/");
+    part->index = index;
+    atl_arena_done(&part->arena);
+    part->files = (struct gateway_static_files){
+        .items = atl_arena_array(&part->arena, struct gateway_static_file, FILES_MAX)};
+    if (is_manual) {
+        read_folder(site, part, "/docs", MANUAL_DEPTH);
+        return;
+    }
+    read_folder(site, part, "", 0);
+    read_folder(site, part, "/assets", 0);
 }
 
 static bool serve_file(struct gateway_site *site, struct gateway_request *request)
 {
+    struct gateway_site_part *part =
+        gateway_static_is_manual(request->head.path) ? &site->manual : &site->page;
     struct gateway_static_answer chosen;
-    refresh_files(site);
-    if (!gateway_static_choose(&site->files, &request->head, &chosen))
+    refresh_files(site, part);
+    if (!gateway_static_choose(&part->files, &request->head, &chosen))
         return false;
     struct atl_buf body ATL_BUF_AT_EXIT = {0}; /* a copy, because the answer may outlive the files */
     if (chosen.size > 0)
@@ -146,5 +160,6 @@ void gateway_site_done(struct gateway_site *site)
 {
     atl_buf_done(&site->openapi.plain);
     atl_buf_done(&site->openapi.packed);
-    atl_arena_done(&site->arena);
+    atl_arena_done(&site->page.arena);
+    atl_arena_done(&site->manual.arena);
 }

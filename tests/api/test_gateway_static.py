@@ -15,6 +15,7 @@ HTML = {"Accept": "text/html,application/xhtml+xml;q=0.9,*/*;q=0.8"}
 SCRIPT = "/assets/main-A1B2C3D4.js"
 SOURCE = b"console.log(1);" * 1000
 FILES = {"index.html": b"<p>index", "console.html": b"<p>console", "key.pem": b"not a type of the page",
+         "docs/index.html": b"<p>manual", "docs/internals/decisions/one.html": b"<p>one",
          SCRIPT[1:]: SOURCE, SCRIPT[1:] + ".gz": gzip.compress(SOURCE), SCRIPT[1:] + ".br": b"stands for brotli"}
 
 
@@ -25,9 +26,9 @@ class Static(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="atl-web-"))) / "web"
-        (cls.folder / "assets").mkdir(parents=True)
         (cls.folder.parent / "outside.txt").write_text("outside", encoding="ascii")
         for name, content in FILES.items():
+            (cls.folder / name).parent.mkdir(parents=True, exist_ok=True)
             (cls.folder / name).write_bytes(content)
         cls.gateway = Gateway("--web", str(cls.folder))
         cls.addClassCleanup(cls.gateway.close)
@@ -53,6 +54,14 @@ class Static(unittest.TestCase):
         self.assertEqual(self.get("/api2/json/guests", HTML)[0], 501)
         for path in ("/guests", "/key.pem", "/../outside.txt", "/assets/%2e%2e/%2e%2e/outside.txt"):
             self.assertEqual(self.get(path)[0], 404, path)
+
+    def test_the_manual_is_below_docs(self) -> None:
+        status, headers, _ = self.get("/docs", HTML)
+        self.assertEqual((status, headers["location"]), (301, "/docs/"))
+        self.assertEqual(self.get("/docs/", HTML)[2], b"<p>manual")
+        self.assertEqual(self.get("/docs/internals/decisions/one.html")[2], b"<p>one")
+        for path in ("/docs/gone.html", "/docs/internals/", "/docs/../index.html", "/docs/../../outside.txt"):
+            self.assertEqual(self.get(path, HTML)[0], 404, path)
 
     def test_the_best_encoding_is_sent_and_cached(self) -> None:
         for accepted, encoding, suffix in (("gzip, deflate, br", "br", ".br"), ("gzip, br;q=0", "gzip", ".gz"),

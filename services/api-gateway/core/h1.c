@@ -238,6 +238,7 @@ const char *gateway_status_phrase(int status)
         {100, "Continue"},
         {101, "Switching Protocols"},
         {200, "OK"},
+        {301, "Moved Permanently"},
         {304, "Not Modified"},
         {400, "Bad Request"},
         {401, "Unauthorized"},

@@ -7,6 +7,7 @@
 #include "pure/fnv.h"
 
 #define ASSETS "/assets/"
+#define MANUAL "/docs"
 #define POLICY                                                                                               \
     "default-src 'none'; script-src 'self'; img-src 'self' data: blob:; font-src 'self'; "                   \
     "connect-src 'self'; frame-src 'self'; form-action 'self'; base-uri 'none'; "
@@ -48,12 +49,33 @@ static bool is_asset(const char *path)
     return strncmp(path, ASSETS, strlen(ASSETS)) == 0;
 }
 
-static const struct gateway_static_file *find_file(const struct gateway_static_files *files, const char *path)
+bool gateway_static_is_manual(const char *path)
 {
+    return strcmp(path, MANUAL) == 0 || strncmp(path, MANUAL "/", strlen(MANUAL "/")) == 0;
+}
+
+static const struct gateway_static_file *find_file(const struct gateway_static_files *files,
+                                                   const char *start, const char *end)
+{
+    size_t length = strlen(start);
     for (size_t i = 0; i < files->count; i++)
-        if (strcmp(files->items[i].path, path) == 0)
+        if (strncmp(files->items[i].path, start, length) == 0 &&
+            strcmp(files->items[i].path + length, end) == 0)
             return &files->items[i];
     return NULL;
+}
+
+static const struct gateway_static_file *choose_file(const struct gateway_static_files *files,
+                                                     const struct gateway_head *head)
+{
+    const struct gateway_static_file *file = find_file(files, head->path, "");
+    if (file != NULL || is_asset(head->path))
+        return file;
+    if (gateway_static_is_manual(head->path))
+        return head->path[strlen(head->path) - 1] == '/' ? find_file(files, head->path, "index.html") : NULL;
+    return gateway_list_has(gateway_head_find(head, "accept"), "text/html")
+               ? find_file(files, "/index.html", "")
+               : NULL;
 }
 
 static enum gateway_encoding choose_encoding(const struct gateway_static_file *file, const char *accepted)
@@ -80,10 +102,12 @@ static void add_header(struct gateway_static_answer *answer, const char *name, c
 bool gateway_static_choose(const struct gateway_static_files *files, const struct gateway_head *head,
                            struct gateway_static_answer *ret_answer)
 {
-    const struct gateway_static_file *file = find_file(files, head->path);
-    if (file == NULL && !is_asset(head->path) &&
-        gateway_list_has(gateway_head_find(head, "accept"), "text/html"))
-        file = find_file(files, "/index.html");
+    if (strcmp(head->path, MANUAL) == 0) { /* the manual's links are relative to its folder */
+        *ret_answer = (struct gateway_static_answer){.status = 301, .cache_control = "no-cache"};
+        add_header(ret_answer, "location", MANUAL "/");
+        return true;
+    }
+    const struct gateway_static_file *file = choose_file(files, head);
     if (file == NULL)
         return false;
     enum gateway_encoding encoding = choose_encoding(file, gateway_head_find(head, "accept-encoding"));

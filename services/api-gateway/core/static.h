@@ -28,7 +28,7 @@ struct gateway_static_files {
 
 /* All pointers are borrowed from the files or are static. */
 struct gateway_static_answer {
-    int status; /* 200 or 304 */
+    int status; /* 200, 301 or 304 */
     const char *type;
     const char *cache_control;
     const char *bytes;
@@ -43,9 +43,13 @@ const char *gateway_static_type(const char *name);
 /* Returns the entity tag of these bytes, in the arena. */
 const char *gateway_static_etag(const char *bytes, size_t size, struct atl_arena *arena);
 
+/* Returns true for /docs and every path below it. */
+bool gateway_static_is_manual(const char *path);
+
 /*
- * Answers GET and HEAD. A browser that asks for HTML gets index.html for every path outside /assets/ that is
- * not a file. Returns false if no file answers the request.
+ * Answers GET and HEAD. A browser that asks for HTML gets index.html for every path outside /assets/ and
+ * /docs/ that is not a file. A folder of the manual stands for its index.html. Returns false if no file
+ * answers.
  */
 bool gateway_static_choose(const struct gateway_static_files *files, const struct gateway_head *head,
                            struct gateway_static_answer *ret_answer);

@@ -8,6 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct gateway_static_file page[] = {
     {"/index.html", "text/html", {[GATEWAY_PLAIN] = {"index", 5, "\"1\""}}},
     {"/assets/a.js", "text/javascript", {{"br", 2, "\"2\""}, {"gzip", 4, "\"3\""}, {"plain", 5, "\"4\""}}},
+    {"/docs/index.html", "text/html", {[GATEWAY_PLAIN] = {"manual", 6, "\"5\""}}},
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -23,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct gateway_static_answer answer;
     if (!gateway_static_choose(&files, &head, &answer))
         return 0;
-    atl_assert((answer.status == 304) == (answer.size == 0));
+    atl_assert((answer.status != 200) == (answer.size == 0));
     atl_assert(strncmp(head.path, "/assets/", 8) != 0 || strcmp(head.path, page[1].path) == 0);
     return 0;
 }
