@@ -4,4 +4,4 @@ endif()
 
 # The example subscriber of docs/reference/events.md; it is not installed.
 add_executable(subscribe-events subscribe-events.c)
-target_link_libraries(subscribe-events PRIVATE zmq json-c atl_flags)
+target_link_libraries(subscribe-events PRIVATE czmq atl_flags)

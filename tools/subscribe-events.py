@@ -1,23 +1,20 @@
 #!/usr/bin/python3
 """Example subscriber: prints the events of a node's ZeroMQ publisher, one message per line (docs/reference/events.md).
 
-usage: subscribe-events.py tcp://NODE:8098 KEY-FILE      KEY-FILE: the JSON that `atoll events authorize` prints
+usage: subscribe-events.py tcp://NODE:8098 FILE      after `atoll events authorize NAME --save-cert FILE`
 """
 import importlib
-import json
 import sys
-from pathlib import Path
 
 
 def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     zmq = importlib.import_module("zmq")  # Debian's python3-zmq
-    keys = json.loads(Path(sys.argv[2]).read_text(encoding="utf-8"))
+    load_certificate = importlib.import_module("zmq.auth").load_certificate
     socket = zmq.Context().socket(zmq.SUB)
-    socket.curve_serverkey = keys["server-key"].encode()
-    socket.curve_publickey = keys["public-key"].encode()
-    socket.curve_secretkey = keys["secret-key"].encode()
+    socket.curve_serverkey = load_certificate(sys.argv[2] + "_server")[0]
+    socket.curve_publickey, socket.curve_secretkey = load_certificate(sys.argv[2] + "_secret")
     socket.ipv6 = True
     socket.subscribe(b"")
     socket.connect(sys.argv[1])

@@ -1,11 +1,12 @@
 pkg_check_modules(CURL REQUIRED libcurl) # only the headers; see rest/curl.h
+find_path(CZMQ_HEADERS czmq.h REQUIRED) # only the headers; see cli_certificate.c
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/cli_commands.c core/cli_args.c core/cli_complete.c core/cli_forms.c core/cli_help.c core/cli_man.c core/cli_confirm.c core/cli_table.c
   core/cli_text.c core/cli_units.c core/cli_aliases.c core/cli_hints.c
   LIBS atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
-add_executable(atoll main.c cli_backup.c cli_channel.c cli_console.c cli_download.c cli_events.c cli_exec.c
+add_executable(atoll main.c cli_backup.c cli_certificate.c cli_channel.c cli_console.c cli_download.c cli_events.c cli_exec.c
   cli_import.c cli_input.c cli_live.c cli_local.c cli_nodes.c cli_pages.c cli_remote.c cli_run.c
   cli_steps.c cli_store.c cli_upload.c)
 target_link_libraries(atoll PRIVATE cli_core atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)

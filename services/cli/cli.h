@@ -80,6 +80,11 @@ ATL_MUST_CHECK enum atl_code cli_store_run(const struct cli_args *args, struct a
 bool cli_events_handles(const struct cli_args *args);
 ATL_MUST_CHECK enum atl_code cli_events_follow(struct cli_args *args, struct cli_transport *transport,
                                                struct atl_errors *errors, struct atl_error *err);
+/* Calls `atoll events authorize` with --load-cert or --save-cert. A refused call leaves no file. */
+ATL_MUST_CHECK enum atl_code cli_certificate_authorize(struct cli_args *args,
+                                                       const struct cli_transport *transport,
+                                                       struct atl_arena *arena, struct atl_buf *ret_json,
+                                                       struct atl_errors *errors, struct atl_error *err);
 /* The commands that connect this terminal to a console. */
 bool cli_console_handles(const struct cli_args *args);
 ATL_MUST_CHECK enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport *transport,

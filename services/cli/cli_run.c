@@ -106,6 +106,8 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
         code = cli_params_read(args, arena, err);
     if (code == ATL_OK && cli_lists_all_nodes(args))
         return cli_call_all_nodes(args, transport, ret_json, err);
+    if (code == ATL_OK && (args->load_cert != NULL || args->save_cert != NULL))
+        return cli_certificate_authorize(args, transport, arena, ret_json, errors, err);
     if (code == ATL_OK)
         code = cli_node_add(args, transport, arena, err);
     if (code == ATL_OK)

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import zmq
+import zmq.auth
 
 import support_path  # noqa: F401
 from support.cli import atoll_command
@@ -149,18 +149,21 @@ class Events(unittest.TestCase):
     def test_zeromq_subscribers_need_a_key(self) -> None:
         endpoint = f"tcp://{self.env.node.address}:8098"
         program = str(self.folder / "subscribe-events")
-        subprocess.run(["cc", "-Wall", "-o", program, f"{TOP}/tools/subscribe-events.c", "-lzmq", "-ljson-c"], check=True)
-        (self.folder / "c.json").write_text(self.env.atoll("events", "authorize", "in-c").stdout)
-        public, secret = (key.decode() for key in zmq.curve_keypair())
-        own = self.rest.post("/cluster/events/keys/in-python", **{"public-key": public})
-        self.assertNotIn("secret-key", own)
-        (self.folder / "python.json").write_text(json.dumps({**own, "secret-key": secret}))
+        subprocess.run(["cc", "-Wall", "-o", program, f"{TOP}/tools/subscribe-events.c", "-lczmq"], check=True)
+        # Each library reads the certificates that the other one has written.
+        for_c, _ = zmq.auth.create_certificates(self.folder, "c")
+        for_python = str(self.folder / "python.key")
+        own = json.loads(self.env.atoll("events", "authorize", "in-c", "--load-cert", for_c, "--save-cert", for_c).stdout)
+        public = zmq.auth.load_certificate(for_c)[0].decode()
+        self.assertEqual((own["public-key"], "secret-key" in own), (public, False))
+        self.env.atoll("events", "authorize", "in-python", "--save-cert", for_python)
+        self.assertEqual(os.stat(for_python + "_secret").st_mode & 0o777, 0o600)
         for name, params in (("in-c", {}), ("twice", {"public-key": public}), ("odd", {"public-key": "#" * 40})):
             self.assertRaises(ApiError, self.rest.post, f"/cluster/events/keys/{name}", **params)
         listed = self.env.atoll("events", "list").stdout
         self.assertEqual([row["name"] for row in json.loads(listed)], ["in-c", "in-python"])
-        _, in_c = self.start("c", program, endpoint, str(self.folder / "c.json"))
-        _, in_python = self.start("python", f"{TOP}/tools/subscribe-events.py", endpoint, str(self.folder / "python.json"))
+        _, in_c = self.start("c", program, endpoint, for_c)
+        _, in_python = self.start("python", f"{TOP}/tools/subscribe-events.py", endpoint, for_python)
         for output in (in_c, in_python):
             self.expect_text(output, "subscribed")
         self.rest.post("/pools", poolid="published")
@@ -175,6 +178,22 @@ class Events(unittest.TestCase):
         self.assertNotIn("/pool/later", in_c.read_text())
         self.env.atoll("events", "revoke", "in-python")
         self.assertEqual(self.env.run("ss", "-Hltn", "sport = :8098").stdout, "")
+
+    def test_a_refused_authorization_leaves_no_key_and_no_file(self) -> None:
+        folder = self.folder / "refused"
+        folder.mkdir()
+        (folder / "taken_secret").write_text("kept")
+        (folder / "short").write_text('curve\n    public-key = "short"\n')
+        printed = json.loads(self.env.atoll("events", "authorize", "first").stdout)
+        self.addCleanup(self.env.atoll, "events", "revoke", "first")
+        self.assertEqual(zmq.curve_public(printed["secret-key"].encode()).decode(), printed["public-key"])
+        for name, option, file, reason in (("second", "--save-cert", "taken", "taken_secret': File exists"),
+                                           ("first", "--save-cert", "new", "already exists"),
+                                           ("second", "--load-cert", "short", "not a ZeroMQ certificate"),
+                                           ("second", "--load-cert", "absent", "No such file")):
+            self.assertIn(reason, self.env.atoll("events", "authorize", name, option, str(folder / file), check=False).stderr)
+        self.assertEqual((sorted(os.listdir(folder)), (folder / "taken_secret").read_text()), (["short", "taken_secret"], "kept"))
+        self.assertEqual([row["name"] for row in self.rest.get("/cluster/events/keys")], ["first"])
 
     def test_restarts_are_events_or_marked(self) -> None:
         stream = subscribe(self.rest)

@@ -69,14 +69,27 @@ static const char *read_value(struct reader *r, const char *inline_value)
     return r->argv[++r->at];
 }
 
-static const struct global *global_of(const struct reader *r, const char *name)
+/* Finds a global option or a file option of the command. */
+static bool find_own_option(const struct reader *r, const char *name, size_t *ret_offset)
 {
+    for (const struct cli_file_option *option = cli_file_options(r->args->command); option->name != NULL;
+         option++) {
+        if (strcmp(option->name, name) != 0)
+            continue;
+        *ret_offset = option->offset;
+        return true;
+    }
     const struct atl_field *field =
         r->args->command != NULL ? cli_command_field(r->args->command, name) : NULL;
-    for (size_t i = 0; i < ATL_COUNT(globals); i++)
-        if (strcmp(globals[i].name, name) == 0 && (field == NULL || strcmp(name, "node") == 0))
-            return &globals[i];
-    return NULL;
+    if (field != NULL && strcmp(name, "node") != 0)
+        return false;
+    for (size_t i = 0; i < ATL_COUNT(globals); i++) {
+        if (strcmp(globals[i].name, name) != 0)
+            continue;
+        *ret_offset = globals[i].offset;
+        return true;
+    }
+    return false;
 }
 
 static enum atl_code add_param(struct reader *r, const char *name, const char *value)
@@ -161,14 +174,14 @@ static enum atl_code read_option(struct reader *r, const char *word)
     const char *name = equals != NULL ? atl_arena_strndup(r->arena, word, (size_t)(equals - word)) : word;
     if (equals == NULL && read_flag(r, name))
         return ATL_OK;
-    const struct global *global = global_of(r, name);
-    if (global != NULL) {
+    size_t offset = 0;
+    if (find_own_option(r, name, &offset)) {
         const char *value = read_value(r, inline_value);
         if (value == NULL)
             return atl_fail(r->err, ATL_E_INVALID, name, "--%s needs a value", name);
-        if (global->offset == SIZE_MAX)
+        if (offset == SIZE_MAX)
             return read_output(r, value);
-        *(const char **)(void *)((char *)r->args + global->offset) = value;
+        *(const char **)(void *)((char *)r->args + offset) = value;
         return ATL_OK;
     }
     if (read_follow(r, name))

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/events/v1/events.atl.h"
+
 static const struct {
     const char *other;
     const char *noun;
@@ -298,4 +300,18 @@ int cli_exit_code(enum atl_code code)
     default:
         return 1;
     }
+}
+
+const struct cli_file_option *cli_file_options(const struct cli_command *command)
+{
+    static const struct cli_file_option none[] = {{0}};
+    static const struct cli_file_option of_authorize[] = {
+        {"load-cert", "Authorizes the public key in this ZeroMQ certificate.",
+         offsetof(struct cli_args, load_cert)},
+        {"save-cert",
+         "Writes ZeroMQ certificates: the nodes' key to FILE_server, and a new key pair to FILE and "
+         "FILE_secret.",
+         offsetof(struct cli_args, save_cert)},
+        {0}};
+    return command != NULL && command->rpc == &atl_rpc_events_v1_Events_Authorize ? of_authorize : none;
 }

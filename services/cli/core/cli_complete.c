@@ -25,6 +25,10 @@ static void offer_options(const struct cli_command *command, const char *typed, 
             cli_offer(out, option, typed);
         }
     }
+    for (const struct cli_file_option *file = cli_file_options(command); file->name != NULL; file++) {
+        (void)snprintf(option, sizeof option, "--%s", file->name);
+        cli_offer(out, option, typed);
+    }
     static const char *const common[] = {"--help", "--host", "--node", "--output", "--no-follow"};
     for (size_t i = 0; i < ATL_COUNT(common); i++)
         cli_offer(out, common[i], typed);

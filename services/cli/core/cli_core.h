@@ -51,6 +51,16 @@ const struct cli_command *cli_commands_match(const struct cli_commands *commands
                                              const char *path, struct atl_arena *arena,
                                              struct atl_param *params, size_t *count);
 
+/* An option that names a local file. atoll handles it and does not send it. */
+struct cli_file_option {
+    const char *name;
+    const char *summary;
+    size_t offset; /* position of a const char * in cli_args */
+};
+
+/* Returns such options of a command, which may be NULL. A NULL name ends the static list. */
+const struct cli_file_option *cli_file_options(const struct cli_command *command);
+
 enum { CLI_PARAMS_MAX = 512, CLI_TEXT_MAX = 65536 };
 
 enum { CLI_POSITIONALS = 16 };
@@ -81,6 +91,8 @@ struct cli_args {
     enum cli_output output;
     bool is_link; /* called through a link such as qm, which accepts secrets as arguments */
     struct cli_exec_options exec;
+    const char *load_cert; /* see cli_file_options() */
+    const char *save_cert;
     bool no_follow;
     bool help;
     bool version;

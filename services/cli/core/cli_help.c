@@ -152,8 +152,9 @@ static void help_field(const struct atl_field *field, struct atl_buf *out)
         help_keys(property_of(field), out);
 }
 
-static void help_options(const struct atl_rpc *rpc, struct atl_buf *out)
+static void help_options(const struct cli_command *command, struct atl_buf *out)
 {
+    const struct atl_rpc *rpc = command->rpc;
     ATL_BUF_AT_EXIT struct atl_buf options = {0};
     bool reads_text = false;
     for (uint32_t i = 0; i < rpc->input->count; i++) {
@@ -168,6 +169,8 @@ static void help_options(const struct atl_rpc *rpc, struct atl_buf *out)
             reads_text = reads_text || cli_option_reads_text(rpc, &fields[j]);
         }
     }
+    for (const struct cli_file_option *option = cli_file_options(command); option->name != NULL; option++)
+        atl_buf_printf(&options, "  --%s FILE\n        %s\n", option->name, option->summary);
     if (options.length > 0)
         atl_buf_printf(out, "\nOptions:\n%s", options.data);
     if (reads_text)
@@ -198,7 +201,7 @@ static void help_command(const struct cli_command *command, struct atl_buf *out)
     atl_buf_text(out, " [--option value ...]\n");
     if (rpc->summary != NULL)
         atl_buf_printf(out, "\n%s\n", rpc->summary);
-    help_options(rpc, out);
+    help_options(command, out);
     static const char *const verbs[] = {"get", "create", "set", "delete"};
     if (rpc->path != NULL)
         atl_buf_printf(out, "\nThe same as: atoll api %s %s\n", verbs[rpc->verb], rpc->path);
