@@ -23,6 +23,28 @@ FIRST_FORMAT = {  # accounts without stamps
     "priv/token.cfg": f"early@pve!ci sha256:{'00' * 16}:5cfb74009d1b2db53172a4933ea245b5ea29ddf440e8775e654040737b67ac64\n",
 }
 
+# Values that pass the validation of the parameters with these names.
+VALID_VALUES = {"vmid": "100", "userid": ADMIN, "sid": "vm:100", "size": "1G", "password": PASSWORD, "resources": "vm:100",
+                "fingerprint": ":".join(["00"] * 32), "address": "127.0.0.1", "path": "/name",
+                "target-endpoint": f"host=127.0.0.1,apitoken=PVEAPIToken={ADMIN}!name={SECRET}"}
+VALUES_BY_PATH = {"/change-owner": {"group": "vm/100"}, "/replication": {"id": "100-0"}}
+
+
+def required_parameters(method: dict[str, Any]) -> dict[str, Any]:
+    schemas = {one["name"]: one["schema"] for one in method["parameters"] if one["required"]}
+    for body in method.get("requestBody", {}).get("content", {}).values():
+        schemas |= {name: body["schema"]["properties"][name] for name in body["schema"].get("required", [])}
+    return schemas
+
+
+def valid_value(path: str, name: str, schema: dict[str, Any], values: dict[str, str]) -> str:
+    for part, special in VALUES_BY_PATH.items():
+        if part in path and name in special:
+            return special[name]
+    if "enum" in schema:
+        return str(schema["enum"][0])
+    return values.get(name, str(int(schema.get("minimum", 1))) if schema["type"] in ("integer", "boolean") else "name")
+
 
 class Access(unittest.TestCase):
     env: NodeEnv
@@ -123,24 +145,23 @@ class Access(unittest.TestCase):
 
     def test_every_guarded_method_refuses_a_user_without_rights(self) -> None:
         rest = self.user("plain@pve")
-        values = {"node": self.env.name, "vmid": "100", "userid": ADMIN, "sid": "vm:100", "size": "1G", "password": PASSWORD}
+        values = {"node": self.env.name, **VALID_VALUES}
         with open(OPENAPI, encoding="utf-8") as file:
             paths = json.load(file)["paths"]
-        denied = 0
+        answers = {}
+        self.maxDiff = None
         for path, methods in paths.items():
             for verb, method in methods.items():
                 if method["description"].startswith("Permission: any") or path.endswith("/upload"):
                     continue
-                names = [parameter["name"] for parameter in method["parameters"] if parameter["required"]]
-                for body in method.get("requestBody", {}).get("content", {}).values():
-                    names += body["schema"].get("required", [])
-                given = {name: values.get(name, "name") for name in names}
+                given = {name: valid_value(path, name, schema, values) for name, schema in required_parameters(method).items()}
                 params = {name: value for name, value in given.items() if "{" + name + "}" not in path}
                 with self.assertRaises(ApiError, msg=f"{verb} {path}") as caught:
                     rest.call(verb.upper(), path.format_map(given), params)
-                self.assertIn(caught.exception.status, (400, 403), caught.exception)  # a guessed value may be invalid
-                denied += caught.exception.status == 403
-        self.assertGreater(denied, 120)
+                answers[f"{verb} {path}"] = caught.exception
+        # Validation comes before the permission check. For a 400, add a valid value to VALID_VALUES.
+        self.assertEqual([f"{error}" for error in answers.values() if error.status != 403], [])
+        self.assertGreater(len(answers), 120)
         self.refused(403, rest.upload, self.env.name, "local", "iso", __file__, name="small.iso")
         for path in ("/access/acl", "/access/groups", "/pools"):
             self.assertEqual(rest.get(path), [])

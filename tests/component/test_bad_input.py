@@ -132,33 +132,33 @@ class BadInput(unittest.TestCase):
         for body in (b"", b"--xyz", b"--xyz\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\niso",
                      b"--abc\r\n\r\n--abc--\r\n",
                      b"--xyz\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\niso\r\n--xyz--\r\n"):
-            status, _, _ = self.raw("POST", path, body, kind)
-            self.assertIn(status, (400, 501), body)
+            status, reason, _ = self.raw("POST", path, body, kind)
+            self.assertEqual((status, "multipart body" in reason), (400, True), reason)
 
     # --- volumes and uploads ---
 
     def test_path_traversal_in_volume_ids(self):
         base = self.env.path("storage", "local", "content") + "/"
         for volume in ("local:iso/../../tree.db", "local:../../etc/passwd", "local:/etc/passwd", "local:iso/..",
-                       "local:iso/a\0.iso", "local:100/../101/x.raw"):
-            with self.assertRaises(ApiError) as caught:
-                self.env.rest.get(base + urllib.parse.quote(volume, safe=""))
-            self.assertIn(caught.exception.status, (400, 500, 501), repr(volume))  # 501: no such path at all
-            with self.assertRaises(ApiError):
-                self.env.rest.delete(base + urllib.parse.quote(volume, safe=""))
-            with self.assertRaises(ApiError) as caught:
-                self.env.rest.post(self.env.path("qemu"), vmid=200, virtio0=f"{volume}")
-            self.assertIn(caught.exception.status, (400, 500), volume)
+                       "local:100/../101/x.raw"):
+            for method in ("GET", "DELETE"):
+                self.refused(400, method, base + urllib.parse.quote(volume, safe=""), names=["volume"],
+                             says="is not a volume name")
+            self.refused(400, "POST", self.env.path("qemu"), {"vmid": 200, "virtio0": volume}, names=["virtio0"],
+                         says="does not look like a volume id")
+        for method in ("GET", "DELETE"):  # a path with a NUL matches no route
+            self.refused(501, method, base + "local%3Aiso%2Fa%00.iso", says="not implemented")
+        self.refused(400, "POST", self.env.path("qemu"), {"vmid": 200, "virtio0": "local:iso/a\0.iso"}, says="holds a NUL")
 
     def test_path_traversal_in_uploads(self):
         source = os.path.join(self.env.folder, "small.iso")
         with open(source, "wb") as out:
             out.write(b"x" * 2048)
-        for name in ("../../etc/cron.d/x.iso", "..", "/etc/x.iso", "a/b.iso", "x.iso\\..\\y", ".iso", "x.exe"):
-            with self.assertRaises((ApiError, TaskError), msg=name) as caught:
-                self.env.rest.wait(self.env.rest.upload(self.env.name, "local", "iso", source, name=name))
-            if isinstance(caught.exception, ApiError):
-                self.assertIn(caught.exception.status, (400, 500), name)
+        for names, reason in ((("../../etc/cron.d/x.iso", "/etc/x.iso", "a/b.iso", "x.iso\\..\\y"), "must not name a folder"),
+                              (("..", ".iso"), "must not begin with"), (("x.exe",), "wrong file extension")):
+            for name in names:
+                with self.assertRaisesRegex(ApiError, f": 400 .*filename: .*{reason}", msg=name):
+                    self.env.rest.upload(self.env.name, "local", "iso", source, name=name)
         self.assertFalse(os.path.exists("/etc/cron.d/x.iso"))
 
     def test_upload_that_breaks_off_leaves_nothing(self):
