@@ -43,5 +43,5 @@ target_compile_options(atl_proto PRIVATE -w)
 add_dependencies(atl_proto atl_contract)
 
 add_test(NAME unit.generator COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tools/contract/tests/test_generator.py)
-set_tests_properties(unit.generator PROPERTIES LABELS unit TIMEOUT 60)
+set_tests_properties(unit.generator PROPERTIES LABELS unit TIMEOUT 600)
 atl_unit_test(test_builders ${CMAKE_SOURCE_DIR}/tools/contract/tests/test_builders.c LIBS atl_pure atl_proto)

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 import support_path  # noqa: F401
 from support.paths import binary
 from support.rest import ApiError, Rest
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 from support.write_probe import WriteProbe
@@ -397,7 +397,6 @@ class ClusterCase(WriteProbe, unittest.TestCase):
                     found[which] = file.read()
         return found
 
-    @slow("takes two minutes")
     def test_14_certificates_are_renewed(self):
         """Any of the first three nodes can renew them, even while the node that created the cluster is off."""
         self.assertTrue(wait_until(20, lambda: len(self.ca_keys()) == 3, 0.5))
@@ -413,7 +412,6 @@ class ClusterCase(WriteProbe, unittest.TestCase):
             self.testbed.kill(which, "etcd")
             self.write_within(which, f"renewed-{which}", 20)
 
-    @slow("takes two minutes")
     def test_15_all_certificates_have_expired(self):
         """The cluster was off for longer than the lifetime of its certificates."""
         for which in (1, 2, 3):
@@ -530,7 +528,6 @@ class ClusterCase(WriteProbe, unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "has guests: 200"):
             self.rest(1).delete("/cluster/config/nodes/n2")
 
-    @slow("takes half a minute")
     def test_22_a_dead_node_with_guests(self):
         """Its guests stay in the tree and belong to it again when it rejoins with an empty configuration."""
         self.atoll(1, "cluster", "remove", "n2", "--force", "1")

@@ -3,7 +3,6 @@
 another node within seconds, and it never runs twice."""
 import json
 import os
-import random
 import shutil
 import signal
 import sys
@@ -16,7 +15,7 @@ from support.deploy import guests
 from support.ha_status import HaStatus
 from support.power_strip import PowerStrip
 from support.rest import ApiError
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 
@@ -308,7 +307,6 @@ class Ha(HaStatus, unittest.TestCase):
         except (ApiError, OSError):
             return False
 
-    @slow("takes a minute", run_if_named=True)
     def test_07d_a_container_moves_and_comes_back(self):
         rest, ct = self.rest(), 501
         rest.put("/storage/pool", content="images,import,rootdir,vztmpl")
@@ -349,7 +347,6 @@ class Ha(HaStatus, unittest.TestCase):
         began = next(e["time"] for e in self.testbed.watchdog_events() if (e["node"], e["what"]) == (last["node"], "armed"))
         self.assertLess(last["feeds"], 20 * (5 + last["time"] - began), "the watchdog was fed too often")
 
-    @slow("takes two minutes")
     def test_09_load_is_balanced(self):
         """One node reports that its memory is nearly full. A guest without HA is moved away from it, once."""
         rest = self.rest()
@@ -375,19 +372,6 @@ class Ha(HaStatus, unittest.TestCase):
     def moved(self, home):
         row = next(row for row in self.rest().get("/cluster/resources", type="vm") if row["vmid"] == 600)
         return row["node"] != f"n{home}" and row["status"] == "running"
-
-
-def load_tests(_loader, tests, _pattern):
-    """Selects one random node fault, unless this is a full run or tests are named."""
-    if FULL or len(sys.argv) > 1:
-        return tests
-    seed = int(os.environ.get("ATL_SEED", time.time_ns() % 1000000))
-    fault = random.Random(seed).choice(["test_03_power_is_cut", "test_04_the_network_is_cut", "test_05_a_node_is_paused",
-                                        "test_07b_a_device_switches_it_off",
-                                        "test_07c_a_silent_device_does_not_speed_up_recovery"])
-    print(f"\nATL_SEED={seed}: {fault}", file=sys.stderr)
-    names = ["test_01_a_guest_is_added_and_started", fault, "test_08_a_guest_is_removed_from_ha"]
-    return unittest.TestSuite(Ha(name) for name in names)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import unittest
 import support_path  # noqa: F401
 from support.console import Terminal
 from support.rest import ApiError
-from support.skips import require_root, slow
+from support.skips import require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 
@@ -159,7 +159,6 @@ class Masters(unittest.TestCase):
         with open(path, "rb") as data:
             self.assertEqual(there, hashlib.file_digest(data, "sha256").hexdigest())
 
-    @slow("waits half a minute for TCP")
     def test_an_upload_for_another_node_that_breaks_leaves_nothing(self):
         """The link fails during an upload. The client gets an error as soon as that is detected, and n3 keeps no file."""
         cuts = []

@@ -14,7 +14,7 @@ from support import spice
 from support.deploy import NodeError, guests
 from support.paths import TOP
 from support.rest import ApiError, TaskError
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 
@@ -483,7 +483,6 @@ class Migration(unittest.TestCase):
         self.assert_settled(1, running=True)
         self.assertEqual(self.boot_id(1), boot)
 
-    @slow("takes half a minute", run_if_named=True)
     def test_b_the_limit_of_the_cluster_holds(self):
         """The cluster's bandwidth limit applies unless the request sets one."""
         mib_s = 4
@@ -500,7 +499,6 @@ class Migration(unittest.TestCase):
         self.assertLess(fast, 0.5 * slow, log)
         self.assert_settled(1, running=True)
 
-    @slow("takes half a minute", run_if_named=True)
     def test_z_the_limit_of_the_target_storage_holds(self) -> None:
         """At 64 KiB/s the disk takes minutes, so the copy is still running when the test stops it."""
         rest = self.rest(1)

@@ -16,7 +16,7 @@ import support_path  # noqa: F401
 from support.deploy import NodeError, guests
 from support.paths import TOP
 from support.rest import ApiError, TaskError
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 
@@ -219,7 +219,6 @@ class MoveContainers(unittest.TestCase):
         self.assertEqual((shell(2, "sha256sum *.raw"), shell(2, "cat *.subvol/mark")), (image, "old\n"))
         rest.wait(rest.delete(there))
 
-    @slow("takes half a minute")
     def test_as_many_at_once_as_the_cluster_allows(self):
         for vmid in (314, 315, 316):
             self.make(vmid)
@@ -300,7 +299,6 @@ class MoveContainers(unittest.TestCase):
         self.testbed.exec(1, "sh", "-c", f"head -c 20000000 /dev/urandom > /srv/fill && "
                           f"echo 'write /srv/fill fill' | debugfs -w -f - {image} 2>/dev/null; rm /srv/fill; sync")
 
-    @slow("takes half a minute")
     def test_a_link_that_is_cut_leaves_it_here(self):
         self.make(306, start=0)
         self.fill(306)
@@ -341,7 +339,6 @@ class MoveContainers(unittest.TestCase):
             with self.subTest(point):
                 self.crash(307, point)
 
-    @slow("takes a minute")
     def test_the_agent_is_killed_with_its_worker(self):
         self.make(308)
         for point in ("ct-stopped", "ct-sent", "ct-handed-over"):

@@ -16,7 +16,7 @@ import support_path  # noqa: F401
 from support.cli import atoll_command
 from support.deploy import NodeError
 from support.linearizability import UNKNOWN, Op, check
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
 
@@ -174,7 +174,6 @@ class Nemesis(unittest.TestCase):
         with open(os.path.join(self.testbed.node(which).log_dir, "etcd", "current"), encoding="utf-8", errors="replace") as log:
             return text in log.read()
 
-    @slow("takes a quarter of a minute")
     def test_a_full_disk_of_etcd_is_the_loss_of_a_voter(self):
         """The node's etcd exits, the node uses the other members, and its etcd returns when there is space."""
         client = Client(self.testbed, 1, 90, self.seed)

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import support_path  # noqa: F401
 from support.rest import ApiError
-from support.skips import FULL, require_root, slow
+from support.skips import FULL, require_root
 from support.testbed import Testbed, etcdctl_command
 from support.wait import wait_until
 from support.witness import Witness
@@ -26,7 +26,7 @@ class WitnessCase(WriteProbe, unittest.TestCase):
     def setUpClass(cls):
         cls.testbed = Testbed(NAME)
         cls.addClassCleanup(cls.testbed.down)
-        cls.testbed.up(3 if FULL else 2)
+        cls.testbed.up(3)
         cls.testbed.atoll(1, "cluster", "create", "demo", "--link0", cls.testbed.address(1))
         cls.testbed.atoll(2, "cluster", "join", cls.testbed.address(1), "--token", wait_until(20, cls.testbed.join_token, 0.2))
         cls.testbed.state["tokens"]["2"] = cls.testbed.state["tokens"]["1"]
@@ -281,7 +281,6 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         self.addCleanup(shutil.rmtree, kept)
         return kept
 
-    @slow("takes a minute")
     def test_20_its_certificates_change_with_those_of_the_nodes(self):
         kept = self.save()
         self.assertEqual(len(self.speaks_to_etcd(kept)), 6)
@@ -298,7 +297,6 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         done = self.atoll(which, "cluster", "status", "--output", "json", check=False)
         return done.returncode == 0 and not any(row["type"] == "cluster" for row in json.loads(done.stdout))
 
-    @slow("takes a minute")
     def test_21_it_is_off_during_a_rotation(self):
         self.join_third("--votes", "0")
         self.witness.kill()
@@ -308,7 +306,6 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         self.wait_healthy()
         self.assertTrue(wait_until(60, lambda: self.is_alone(3), 0.5))
 
-    @slow("takes a minute")
     def test_22_a_third_node_takes_its_place(self):
         kept = self.save()
         self.join_third()
@@ -321,7 +318,6 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "even number of nodes"):
             self.rest(1).post("/cluster/config/qdevice", address=self.witness.address)
 
-    @slow("takes a minute")
     def test_23_it_joins_again(self):
         self.leave_third()
         self.wait_secrets()
@@ -342,7 +338,6 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         self.assertEqual(self.speaks_to_etcd(kept), [])
         self.write_within(1, "two-nodes", 10)
 
-    @slow("takes a minute")
     def test_30_it_is_removed_with_the_second_node(self):
         self.add(1)
         self.wait_healthy()

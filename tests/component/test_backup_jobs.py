@@ -14,7 +14,6 @@ from support.deploy import guests
 from support.node import NodeEnv
 from support.paths import binary
 from support.rest import ApiError, Rest, TaskError
-from support.skips import slow
 from support.wait import wait_for, wait_for_api
 
 NOT_FOUND = 5  # an exit code of atoll
@@ -369,7 +368,6 @@ class BackupJobs(unittest.TestCase):
         self.assertIn("interrupted", self.result_of("killed")["message"])
         wait_for_api("the copy to go", 120, lambda: not self.temporary_guests() and self.volumes() == volumes)
 
-    @slow("waits for the turn of a guest")
     def test_a_job_spreads_its_guests_and_lets_other_backups_run_meanwhile(self) -> None:
         now = int(time.time())
         schedule = time.strftime("*:%M UTC", time.gmtime(now - 60))
@@ -382,7 +380,6 @@ class BackupJobs(unittest.TestCase):
         run = self.result_of("spread")
         self.assertEqual((run["result"], run["endtime"] >= now + 48), ("ok", True))
 
-    @slow("boots a VM")
     def test_a_restored_vm_comes_up_when_its_agent_answers(self) -> None:
         guests.upload_disk(self.rest, self.env.node, self.env.quiet)
         self.env.make_vm(110, start=False)

@@ -10,7 +10,6 @@ import unittest
 import support_path  # noqa: F401
 from support.node import NodeEnv
 from support.paths import BUILD, binary
-from support.skips import slow
 from support.wait import wait_for_api
 
 
@@ -102,7 +101,6 @@ class CommandLine(unittest.TestCase):
                 upid, _ = self.atoll("qemu", "delete", "300", "--no-follow", "--output", "json", remote=remote)
                 self.env.rest.wait(json.loads(upid))
 
-    @slow("waits five minutes", run_if_named=True)
     def test_a_command_follows_a_task_that_outlasts_its_assertion(self) -> None:
         hook = os.path.join(self.env.node.state_dir, "cli-store", "snippets", "slow.sh")
         self.env.run("sh", "-c", 'mkdir -p "${0%/*}"; cat >"$0"; chmod 755 "$0"', hook,

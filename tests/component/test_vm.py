@@ -29,8 +29,7 @@ NEEDS_HARDWARE = {"amd_sev": "SEV", "amd_sev_snp": "sev-snp",
 def make_store(node):
     store = os.path.join(node.state, "store")
     os.makedirs(os.path.join(store, "import"))
-    if os.path.exists(GUEST):
-        shutil.copy(GUEST, os.path.join(store, "import", "guest.qcow2"))
+    shutil.copy(GUEST, os.path.join(store, "import", "guest.qcow2"))
     subprocess.run(["chown", "-R", "atoll-storage", store], check=False)
     subprocess.run(["chmod", "-R", "a+rwX", store], check=True)
     node.api("create", "/storage", storage="local", type="dir", path=store, content="images,iso,import")
@@ -95,7 +94,6 @@ class OneNode(unittest.TestCase):
         wait_for(f"{vmid} is gone", seconds, gone)
 
 
-@unittest.skipUnless(os.path.exists(GUEST), "no guest image: deploy/guest-image/build.sh makes it")
 class RealGuest(OneNode):
     """The life cycle of one guest. Tests run in the order of their names."""
 
@@ -503,5 +501,6 @@ class StartWithNode(OneNode):
 
 
 if __name__ == "__main__":
+    guests.make_images(None, None)  # the first time, this needs the network
     isolate("--net")
     unittest.main(verbosity=2, warnings="ignore")

@@ -1,8 +1,9 @@
-"""Configures and builds presets with CMake and Ninja."""
+"""Prepares what tests need: packages, the builds of the presets, and the guest images."""
 import fcntl
 import os
+import subprocess
 
-from report import TOP
+from report import TOP, Report
 
 JOBS = str(os.cpu_count() or 2)
 done = {}  # build folder -> whether its whole build passed in this run
@@ -25,7 +26,7 @@ def lock(name):
     return handle
 
 
-def build(report, preset, name=None, targets=(), timeout=1500, label=None):
+def build(report, preset, name=None, targets=(), timeout=3600, label=None):
     """Configures and builds a preset, and records one result. Warnings are errors."""
     name = name or preset
     if not targets and name in done:
@@ -36,3 +37,19 @@ def build(report, preset, name=None, targets=(), timeout=1500, label=None):
     if not targets:
         done[name] = good
     return good
+
+
+def configure(preset: str) -> None:
+    subprocess.run(["cmake", "--preset", preset], cwd=TOP, stdout=subprocess.DEVNULL, check=True)
+
+
+def install_packages(report: Report, *more_sections: str) -> bool:
+    command = ["tools/install-packages.sh", "build", "web", "run", "guest", "launcher", "test", *more_sections]
+    return report.run("-".join(["packages", *more_sections]), command, 3600)
+
+
+def make_guest_images(report: Report) -> bool:
+    """Builds the images once, before several tests want them at the same time."""
+    if "guest" not in done:
+        done["guest"] = report.run("build/guest", ["deploy/guest-image/build.sh", build_dir("guest")], 1800)
+    return done["guest"]

@@ -1,8 +1,8 @@
 """The level `checks`: compilers, linters and rules that need no running Atoll."""
+import concurrent.futures
 import os
 import sys
 
-import changes
 from build import JOBS, build, build_dir
 from report import TOP, Report
 
@@ -19,7 +19,7 @@ def scripts(files: list[str], extension: str, interpreter: bytes) -> list[str]:
     return [name for name in files if name.endswith(extension) or not os.path.splitext(name)[1] and names_interpreter(name)]
 
 
-def run_on_files(report: Report, name: str, command: list[str], files: list[str], timeout: int = 900) -> None:
+def run_on_files(report: Report, name: str, command: list[str], files: list[str], timeout: int = 1800) -> None:
     if files:
         report.run(f"checks/{name}", [*command, *files], timeout)
     else:
@@ -39,34 +39,60 @@ def lint_python(report: Report, files: list[str]) -> None:
                  [name for name in linted if "tests" not in name.split("/")])
 
 
-def cppcheck_command() -> list[str]:
+def run_cppcheck(report: Report, files: list[str]) -> None:
     os.makedirs(build_dir("cppcheck"), exist_ok=True)
-    return ["cppcheck", "--quiet", "-j", JOBS, "--library=posix", "--library=tools/cppcheck/atl.cfg",
-            "--std=c11", "--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1",
-            "--suppressions-list=tools/cppcheck/suppressions.txt", f"--cppcheck-build-dir={build_dir('cppcheck')}",
-            "-I", "common", "-I", ".", "-D_GNU_SOURCE", "-D__linux__", "-D__x86_64__"]
+    command = ["cppcheck", "--quiet", "-j", JOBS, "--library=posix", "--library=tools/cppcheck/atl.cfg",
+               "--std=c11", "--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1",
+               "--suppressions-list=tools/cppcheck/suppressions.txt", f"--cppcheck-build-dir={build_dir('cppcheck')}",
+               "-I", "common", "-I", ".", "-D_GNU_SOURCE", "-D__linux__", "-D__x86_64__"]
+    sources = [name for name in files if name.endswith(".c") and not name.startswith("deploy/")]
+    run_on_files(report, "cppcheck", command, sources)
 
 
-def check_files(report: Report, files: list[str]) -> bool:
-    """Runs the linters and the development build. Returns whether the build passed."""
-    c_files = [name for name in files if name.endswith((".c", ".h"))]
-    run_on_files(report, "clang-format", ["clang-format", "--dry-run", "-Werror"], c_files)
+def c_files_of(files: list[str]) -> list[str]:
+    return [name for name in files if name.endswith((".c", ".h"))]
+
+
+def lint_text(report: Report, files: list[str]) -> None:
+    run_on_files(report, "clang-format", ["clang-format", "--dry-run", "-Werror"], c_files_of(files))
     run_on_files(report, "shellcheck", ["shellcheck", "-x", "-P", "SCRIPTDIR"],
                  scripts(files, ".sh", b"sh\n") + [name for name in files if name.endswith(".bash")])
-    lint_python(report, scripts(files, ".py", b"python"))
     run_on_files(report, "codespell", ["codespell", "-I", "tools/codespell-words.txt"],
                  [name for name in files if name not in ("LICENSE", "tools/codespell-words.txt")])
-    report.run("checks/tree", ["tools/check-tree"], 120)
-    report.run("checks/mutations-fit", ["tools/mutate-ha", "--fit"], 60)
-    run_on_files(report, "cppcheck", cppcheck_command(),
-                 [name for name in c_files if name.endswith(".c") and not name.startswith("deploy/")])
-    if not build(report, "dev", label="checks/gcc-dev"):
-        return False
-    build(report, "dev", targets=["web-types"], label="checks/web-types")
-    build(report, "dev", targets=["web-lint"], label="checks/web-lint")
-    report.run("checks/names-in-documents", ["tools/check-docs"], 120)
-    report.run("checks/tests-reached", [sys.executable, os.path.join(HERE, "reached.py"), build_dir("dev")], 120)
-    return True
+
+
+def lint_web(report: Report, _files: list[str]) -> None:
+    build(report, "dev", targets=["web-types", "web-lint"], label="checks/web")
+
+
+def check_tree(report: Report, _files: list[str]) -> None:
+    report.run("checks/tree", ["tools/check-tree"], 600)
+    report.run("checks/mutations-fit", ["tools/mutate-ha", "--fit"], 600)
+    report.run("checks/names-in-documents", ["tools/check-docs"], 600)
+    report.run("checks/tests-reached", [sys.executable, os.path.join(HERE, "reached.py"), build_dir("dev")], 600)
+
+
+def check_files(report: Report, files: list[str]) -> None:
+    """Runs the linters except clang-tidy. They need the development build."""
+    with concurrent.futures.ThreadPoolExecutor(int(JOBS)) as pool:
+        list(pool.map(lambda check: check(report, files), (lint_web, lint_text, lint_python, check_tree)))
+
+
+def run_tidy(report: Report, name: str, arguments: list[str]) -> None:
+    report.run(f"checks/{name}", [sys.executable, os.path.join(HERE, "tidy.py"), build_dir("dev"), *arguments], 7200)
+
+
+def check_some(report: Report, files: list[str]) -> None:
+    report.say(f"        {len(files)} files; --all-files checks the whole tree")
+    check_files(report, files)
+    if c_files_of(files):
+        run_tidy(report, "clang-tidy", ["--quick", *c_files_of(files)])
+
+
+def run_analyzer(report: Report, files: list[str], half: int) -> None:
+    """Runs the path analysis of clang-tidy on every second source."""
+    if c_files_of(files) and build(report, "dev"):
+        run_tidy(report, f"analyzer-{half + 1}", ["--half", str(half), *c_files_of(files)])
 
 
 def configure_twice_command() -> list[str]:
@@ -77,19 +103,11 @@ def configure_twice_command() -> list[str]:
     return ["bash", "-c", script, "configure", build_dir("configured-twice")]
 
 
-def check_changed(report: Report, base: str) -> None:
-    files = changes.changed_files(base)
-    report.say(f"        {len(files)} files differ from {base}; --all-files checks the whole tree")
-    if check_files(report, files):
-        run_on_files(report, "clang-tidy", [sys.executable, os.path.join(HERE, "tidy.py"), build_dir("dev")],
-                     [name for name in files if name.endswith((".c", ".h"))], 2400)
-
-
-def check_all(report: Report, full: bool) -> None:
-    check_files(report, changes.all_files())
-    report.run("checks/configured-twice", configure_twice_command(), 300)
+def check_gcc(report: Report) -> None:
+    """The gate compiles only the programs with gcc. This adds the tests."""
+    report.run("checks/configured-twice", configure_twice_command(), 600)
     build(report, "release", label="checks/gcc-release")
-    if build(report, "clang", label="checks/clang"):
-        report.run("checks/clang-tidy", [sys.executable, os.path.join(HERE, "tidy.py"), build_dir("clang")], 3300)
-    if full:
-        build(report, "analyze", label="checks/gcc-fanalyzer", timeout=3600)
+
+
+def check_gcc_analyzer(report: Report) -> None:
+    build(report, "analyze", targets=["programs"], label="checks/gcc-fanalyzer")

@@ -1,19 +1,21 @@
 """Runs tests through ctest and counts the cases inside them."""
+import concurrent.futures
 import json
 import os
 import re
 import subprocess
 from pathlib import Path
+from typing import NamedTuple
 from xml.etree.ElementTree import Element, parse
 
 from build import JOBS, build_dir
-from report import TOP, Report, run_logged
+from report import TOP, Report, end_all_commands, run_logged
 
 
 # How CMocka and unittest report each test. With a docstring, unittest prints its first line below the name.
 CMOCKA_OK = re.compile(r"^\[ +OK +\] ", re.M)
 CMOCKA_FAILED = re.compile(r"^\[ +FAILED +\] (\S+)$", re.M)
-CMOCKA_SKIPPED = re.compile(r"^\[ +SKIPPED +\] (\S+)$", re.M)
+CMOCKA_SKIPPED = re.compile(r"^\[ RUN +\] (\S+)\n(?:([^\[\n].*)\n)*\[ +SKIPPED +\] ", re.M)  # name, last line
 UNITTEST = re.compile(r"^Ran (\d+) tests? in ", re.M)
 UNITTEST_BAD = re.compile(r"^(?:ERROR|FAIL): (\S+)", re.M)
 UNITTEST_NAME = re.compile(r"^(test\w+) \(")
@@ -44,20 +46,25 @@ def inner_counts(output):
         return max(0, int(ran.group(1)) - len(bad) - len(skipped)), bad, skipped
     good = len(CMOCKA_OK.findall(output))
     bad = list(dict.fromkeys(CMOCKA_FAILED.findall(output)))
-    skipped = [(name, "see its log") for name in dict.fromkeys(CMOCKA_SKIPPED.findall(output))]
+    skipped = [(name, why or "see its log") for name, why in CMOCKA_SKIPPED.findall(output)]
     return (good, bad, skipped) if good or bad or skipped else (1, [], [])
 
 
-def list_tests(build: str, label: str) -> dict[str, str]:
-    """Returns the tests of a level, each with its script or with the folder that it tests."""
-    listing = subprocess.run(["ctest", "--test-dir", build_dir(build), "--show-only=json-v1", "-L", f"^{label}$"],
+class Test(NamedTuple):
+    source: str  # the script, or the folder that the test covers
+    runs_alone: bool
+
+
+def list_tests(build: str) -> dict[str, Test]:
+    listing = subprocess.run(["ctest", "--test-dir", build_dir(build), "--show-only=json-v1"],
                              capture_output=True, text=True, check=True).stdout
-    sources = {}
+    tests = {}
     for test in json.loads(listing)["tests"]:
-        folder = next(one["value"] for one in test["properties"] if one["name"] == "WORKING_DIRECTORY")
-        source = next((word for word in test.get("command", []) if word.endswith(".py")), folder)
-        sources[test["name"]] = os.path.relpath(source, TOP).removesuffix("tests")
-    return sources
+        properties = {one["name"]: one["value"] for one in test["properties"]}
+        last_word = test.get("command", [""])[-1]
+        source = last_word if last_word.endswith(".py") else properties["WORKING_DIRECTORY"]
+        tests[test["name"]] = Test(os.path.relpath(source, TOP).removesuffix("tests"), bool(properties.get("RUN_SERIAL")))
+    return tests
 
 
 def has_failed(case: Element) -> bool:
@@ -66,35 +73,39 @@ def has_failed(case: Element) -> bool:
     return case.find("failure") is not None or case.get("status") == "fail" or could_not_run
 
 
-def run_ctest(report: Report, build: str, names: list[str], env: dict[str, str] | None) -> list[Element]:
-    """Returns the result of each test. Reports a failure if ctest itself fails."""
-    level = names[0].split(".")[0]
-    junit, log = Path(report.log_dir, f"ctest-{level}.xml"), report.log_path(f"ctest-{level}")
+def run_ctest(report: Report, build: str, names: list[str], label: str) -> None:
+    """Runs tests and counts their results. Reports a failure if ctest itself fails."""
+    junit, log = Path(report.log_dir, f"ctest-{label}.xml"), report.log_path(f"ctest-{label}")
     junit.unlink(missing_ok=True)
-    command = ["ctest", "--test-dir", build_dir(build), "-R", f"^({'|'.join(map(re.escape, names))})$",
-               "-j", "1" if level == "bus" else JOBS, "--output-on-failure", "--output-junit", str(junit),
+    command = ["ctest", "--test-dir", build_dir(build), "-R", f"^({'|'.join(map(re.escape, names))})$", "-j", JOBS,
+               "--verbose" if len(names) == 1 else "--output-on-failure", "--output-junit", str(junit),
                "--no-tests=error", "--test-output-size-passed", "400000", "--test-output-size-failed", "400000"]
-    code, why = run_logged(command, log, 24 * 3600, env)  # each test has a timeout in its CMake file
+    code, why = run_logged(command, log, 24 * 3600)  # each test has a timeout in its CMake file
     cases = list(parse(junit).getroot().iter("testcase")) if junit.exists() else []
-    if len(cases) != len(names) or (code != 0 and not any(map(has_failed, cases))):
-        report.add(f"ctest-{level}", False, 0, log, why or f"ctest ran {len(cases)} of {len(names)} tests")
-    return cases
-
-
-def run_tests(report: Report, build: str, names: list[str], env: dict[str, str] | None = None) -> None:
-    """Runs tests of one level and counts their results."""
-    for case in run_ctest(report, build, names, env) if names else []:
-        if not has_failed(case) or not report.may_repeat():
+    with report.lock:
+        if len(cases) != len(names) or (code != 0 and not any(map(has_failed, cases))):
+            report.add(f"ctest-{label}", False, 0, log, why or f"ctest ran {len(cases)} of {len(names)} tests")
+        for case in cases:
             count_case(report, case)
-            continue
-        name = case.attrib["name"]
-        first_log = report.log_path(name + ".first")
-        Path(first_log).write_text(case.findtext("system-out") or "no output", encoding="utf-8")
-        for second in run_ctest(report, build, [name], env):
-            passed = second.get("status") == "run"
-            if passed:
-                report.add_flaky(name, first_log)
-            count_case(report, second if passed else case)
+
+
+def run_quick_tests(report: Report, build: str, names: list[str]) -> None:
+    run_ctest(report, build, names, f"{build}-quick")
+
+
+def run_node_tests(report: Report, build: str, names: list[str]) -> None:
+    """Reports each test when it ends. Two run at once, except those that must run alone."""
+    alone = {name for name, test in list_tests(build).items() if test.runs_alone}
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        try:
+            list(pool.map(lambda name: run_ctest(report, build, [name], name), [name for name in names if name not in alone]))
+        except KeyboardInterrupt:
+            pool.shutdown(wait=False, cancel_futures=True)
+            end_all_commands()
+            raise
+    for name in names:
+        if name in alone:
+            run_ctest(report, build, [name], name)
 
 
 def count_case(report, case):
@@ -111,8 +122,10 @@ def count_case(report, case):
         report.add(name, False, seconds, own, f"{why}; {', '.join(bad)}" if bad else why, failures=bad)
     elif case.find("skipped") is not None or case.get("status") in ("notrun", "disabled"):
         lines = output.strip().splitlines()
-        report.skip(name, lines[-1] if lines else "not run")
+        report.skip_or_fail(name, lines[-1] if lines else "not run")
     else:
+        # A test in C skips a case only if the processor or the kernel lacks a feature.
+        record = report.skip_or_fail if UNITTEST.search(output) else report.skip
         for test, why in skipped:
-            report.skip(f"{name}.{test}", why)
+            record(f"{name}.{test}", why)
         report.add(name, True, seconds, count=passed)

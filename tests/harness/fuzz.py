@@ -1,57 +1,46 @@
-"""Runs every fuzzer for its share of the time, with a printed seed. A crash keeps its input."""
+"""Runs every fuzzer with a printed seed. A crash keeps its input."""
 import concurrent.futures
 import os
 import random
+import tempfile
 import time
+from pathlib import Path
 
-from build import build, build_dir
-from report import TOP, run_logged
+from build import JOBS, build_dir
+from report import TOP, Report, run_logged
 
-
-def fuzzers():
-    folder = os.path.join(build_dir("fuzz"), "fuzz")
-    if not os.path.isdir(folder):
-        return []
-    return sorted(os.path.join(folder, f) for f in os.listdir(folder) if os.access(os.path.join(folder, f), os.X_OK))
+# Compared values include addresses, and the clock decides when libFuzzer reads its folder again.
+REPEATABLE = ["-use_cmp=0", "-use_memmem=0", "-reload=0"]
 
 
-def seed_corpora(name):
-    """Recorded inputs in the tree: any folder corpus/NAME below a tests folder."""
-    found = []
-    for base in ("common", "services", "tests"):
-        for folder, _, _ in os.walk(os.path.join(TOP, base)):
-            if folder.endswith(os.path.join("corpus", name)):
-                found.append(folder)
-    return found
+def seed_corpora(name: str) -> list[str]:
+    """Recorded inputs in the tree: any folder corpus/NAME."""
+    return [str(path) for base in ("common", "services", "tests") for path in sorted(Path(TOP, base).glob(f"**/corpus/{name}"))]
 
 
-def run_one(report, program, seconds, seed):
-    name = os.path.basename(program)
-    corpus = os.path.join(TOP, "build", "fuzz-corpus", name)
-    kept = os.path.join(report.log_dir, "fuzz-crashes", name)
-    os.makedirs(corpus, exist_ok=True)
-    os.makedirs(kept, exist_ok=True)
-    log = report.log_path(name)
-    command = [program, f"-seed={seed}", f"-max_total_time={seconds}", "-timeout=10", "-rss_limit_mb=2048",
-               "-print_final_stats=1", f"-artifact_prefix={kept}/", corpus, *seed_corpora(name)]
+def run_one(report: Report, program: Path, options: list[str], corpora: str) -> tuple[int, str, float]:
+    corpus, kept = Path(corpora, program.name), Path(report.log_dir, "fuzz-crashes", program.name)
+    for folder in (corpus, kept):
+        folder.mkdir(parents=True, exist_ok=True)
+    command = [str(program), *options, "-rss_limit_mb=2048", "-print_final_stats=1", f"-artifact_prefix={kept}/", str(corpus),
+               *seed_corpora(program.name)]
     begin = time.monotonic()
-    code, why = run_logged(command, log, seconds + 90)
-    return name, code, why, time.monotonic() - begin, log, kept
+    code, why = run_logged(command, report.log_path(program.name), 3600)
+    return code, f"{why}; input kept in {os.path.relpath(kept, TOP)}", time.monotonic() - begin
 
 
-def run_level(report, total_s, seed=None):
-    if not build(report, "fuzz", targets=["fuzzers"]):
-        return
-    programs = fuzzers()
+def run_fuzzers(report: Report, seed: int | None, runs: int = 0, seconds: int = 0) -> None:
+    """Gives each fuzzer `runs` inputs, starting from the recorded ones. Or all share `seconds`, and keep their corpora."""
+    programs = sorted(Path(build_dir("dev"), "fuzz").glob("fuzz_*"))
     if not programs:
-        report.add("fuzz", False, 0, why="there is no fuzzer in build/fuzz")
+        report.add("fuzz", False, 0, why="build/dev/fuzz has no fuzzer")
         return
     seed = seed or random.randrange(1, 2**31)
-    workers = 2
-    share = max(2, int(total_s * workers / len(programs)))
-    report.say(f"        {len(programs)} fuzzers, {share} s each, seed {seed} (again: tests/run fuzz --seed {seed})")
-    with concurrent.futures.ThreadPoolExecutor(workers) as pool:
-        for job in [pool.submit(run_one, report, p, share, seed) for p in programs]:
-            name, code, why, seconds, log, kept = job.result()
-            report.add(f"fuzz.{name}", code == 0, seconds, log,
-                       why + f"; input kept in {os.path.relpath(kept, TOP)}" if code else "")
+    share = max(2, seconds * int(JOBS) // len(programs))
+    options = [f"-runs={runs}", "-timeout=120", *REPEATABLE] if runs else [f"-max_total_time={share}", "-timeout=10"]
+    report.say(f"        {len(programs)} fuzzers, {f'{runs} runs' if runs else f'{share} s'} each, seed {seed}")
+    with tempfile.TemporaryDirectory() as empty, concurrent.futures.ThreadPoolExecutor(int(JOBS)) as pool:
+        corpora = empty if runs else build_dir("fuzz-corpus")
+        results = pool.map(lambda program: run_one(report, program, [f"-seed={seed}", *options], corpora), programs)
+        for program, (code, why, took_s) in zip(programs, results):
+            report.add(f"fuzz.{program.name}", code == 0, took_s, report.log_path(program.name), why)

@@ -1,7 +1,6 @@
-"""tests/run: parses the command line and runs the levels."""
+"""tests/run: parses the command line and runs the gate, the long tests or single levels."""
 import argparse
 import os
-import subprocess
 import sys
 import time
 
@@ -9,126 +8,117 @@ import changes
 import checks
 import ctests
 import fuzz
-import schedule
-from build import build, lock
+import gate
+import long_tests
+from build import build, install_packages, lock, make_guest_images
 from report import TOP, Report
-from schedule import LEVELS
+from schedule import NODE_LEVELS, QUICK_LEVELS
 
-BENCHES_IN_CI = ["bus", "codec", "store"]
-HELP = """levels:
-  checks     compiler warnings, formatting, static analysis, spelling, sizes, layers
-  build      the development build (Debug with ASan and UBSan)
+# `gate` is a mode; its node tests run with `nodes`.
+LEVELS = ["checks", "build", *QUICK_LEVELS, "fuzz", "nodes", *(level for level in NODE_LEVELS if level != "gate"), "bench"]
+HELP = """modes:
+  (none)             the gate, in this checkout
+  gate               the gate, in a new clone of HEAD; it writes the commit to build/gate-passed
+  long               all other tests, which takes hours; --list shows their parts
+  long K[/N]         part K of them; without N, a part takes at most 25 minutes
+  long changed       those of the folders that differ from --base
+  long NAME...       these long tests, or those of these levels
+  full [NAME...]     like long, with all crash points and more rounds
+  LEVEL...           all tests of these levels
+levels:
+  checks     compiler warnings, formatting, linters, spelling, sizes, layers
+  build      the development build (clang with ASan and UBSan)
   unit       unit tests
   purity     the symbols that pure code uses
   scenario   recorded cases
-  bus        the bus between real processes
   fuzz       every fuzzer, with a printed seed
-  docs       the commands in the documents (root)
-  bench      ratios against raw engines and peers (root)
+  nodes      the gate's tests on nodes (root)
+  bus        the bus between real processes
   sim        simulated clusters
+  docs       the commands in the documents (root)
   api        the HTTP server of the gateway (root)
   clients    real API clients against the gateway (root)
   web        the web page in a browser, against a real node (root)
   component  real services and engines on one node (root)
   testbed    several nodes on one machine (root)
+  debian13   the life of guests on Debian 13 (root)
   lab        nodes as virtual machines (root)
-modes:
-  ci               all levels within 50 minutes; long tests take turns; a failed test runs a second time
-  full [LEVEL...]  also the long campaigns, which take hours
-Without a level, all levels run. Logs are in build/logs."""
+  bench      ratios against raw engines and peers (root)
+Logs are in build/logs."""
 
 
-def run_in_turns(report: Report, sources: dict[str, str], options: argparse.Namespace, deadline: float) -> None:
-    """Runs all short tests and as many long tests as fit before the deadline. Tests of changed folders run first."""
-    affected = schedule.affected_tests(sources, changes.changed_files(options.base) or changes.changed_files("HEAD~"))
-    short = [name for name in sources if name not in schedule.LONG]
-    ctests.run_tests(report, options.build, [name for name in short if name in affected])
-    ctests.run_tests(report, options.build, [name for name in short if name not in affected])
-    is_first = True
-    for name in schedule.order_long_tests(set(sources) - set(short), affected, options.turn):
-        if schedule.fits(name, deadline - time.monotonic(), is_first):
-            # A second try must use the same seed, or it would hide a real fault.
-            seed = os.environ.get("ATL_SEED", str(options.turn * 1009 % 1000000))
-            ctests.run_tests(report, options.build, [name], {"ATL_SEED": seed})
-            is_first = False
-        else:
-            report.skip(name, f"waits for another turn (this is --turn {options.turn})")
-
-
-def run_ctest_level(report: Report, level: str, options: argparse.Namespace, deadline: float) -> None:
-    sources = ctests.list_tests(options.build, level)
-    if not sources:
+def run_ctest_level(report: Report, level: str, folder: str) -> None:
+    names = [name for name in ctests.list_tests(folder) if name.startswith(level + ".")]
+    if not names:
         report.add(level, False, 0, why=f"no test has the label {level}")
-    for name in schedule.FULL_ONLY:
-        if name in sources and os.environ.get("ATL_FULL") != "1":
-            del sources[name]
-            report.skip(name, "a long campaign: tests/run full, or ATL_FULL=1")
-    if options.ci:
-        run_in_turns(report, sources, options, deadline)
-    else:
-        ctests.run_tests(report, options.build, [name for name in sources if name not in schedule.LONG])
-        for name in sources:
-            if name in schedule.LONG:
-                ctests.run_tests(report, options.build, [name])
+    elif level in QUICK_LEVELS:
+        ctests.run_quick_tests(report, folder, names)
+    elif install_packages(report, "long") and (level in ("bus", "sim") or make_guest_images(report)):
+        ctests.run_node_tests(report, folder, names)
 
 
-def run_level(report: Report, level: str, options: argparse.Namespace, deadline: float) -> None:
+def run_level(report: Report, level: str, options: argparse.Namespace) -> None:
     report.say(f"== {level}")
-    if level == "checks" and options.all_files:
-        checks.check_all(report, options.full)
+    if level == "bench":
+        long_tests.run(report, long_tests.list_benchmarks(), [])
+    elif not build(report, "dev", options.build) or level == "build":
+        return
     elif level == "checks":
-        checks.check_changed(report, options.base)
-    elif level == "build":
-        build(report, "dev", options.build)
+        checks.check_some(report, changes.all_files() if options.all_files else changes.changed_files(options.base))
     elif level == "fuzz":
-        fuzz.run_level(report, options.seconds or (1800 if options.full else 60 if options.ci else 100), options.seed)
-    elif level == "bench":
-        names = subprocess.check_output([os.path.join(TOP, "tests", "bench", "run"), "--list"], text=True).split()
-        for bench in BENCHES_IN_CI if options.ci else names:
-            report.run(f"bench.{bench}", ["tests/bench/run", bench], 1800, is_test=True)
-    elif build(report, "dev", options.build):
-        run_ctest_level(report, level, options, deadline)
+        fuzz.run_fuzzers(report, options.seed, seconds=options.seconds)
+    elif level != "nodes":
+        run_ctest_level(report, level, options.build)
+    elif gate.run_builds(report):
+        gate.run_nodes(report)
 
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/run", epilog=HELP, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("level", nargs="*", help="levels to run, or a mode")
+    parser.add_argument("words", nargs="*", metavar="WORD", help="a mode, or the levels to run")
     parser.add_argument("--all-files", action="store_true", help="checks: read all files, not only the changed ones")
     parser.add_argument("--base", default="main", metavar="COMMIT", help="find changes since this commit (default: main)")
-    parser.add_argument("--build", default="dev", metavar="NAME", help="build folder below build/ (default: dev)")
-    parser.add_argument("--seed", type=int, help="seed of the fuzzers (default: random; ci: from --turn)")
-    parser.add_argument("--seconds", type=int, help="time for all fuzzers together")
-    parser.add_argument("--turn", type=int, help="ci: selects the long tests and the seeds (default: the number of commits)")
-    options = parser.parse_args()
-    options.ci = options.level == ["ci"]
-    options.full = options.level[:1] == ["full"]
-    options.all_files = options.all_files or options.ci or options.full or not options.level
-    if options.ci and options.turn is None:
-        options.turn = changes.commit_number()
-    if options.ci and options.seed is None:
-        options.seed = options.turn + 1  # libFuzzer takes 0 as "random"
-    if options.full:
+    parser.add_argument("--build", default="dev", metavar="NAME", help="levels: build folder below build/ (default: dev)")
+    parser.add_argument("--list", action="store_true", help="long: print the selected tests and their parts, and run none")
+    parser.add_argument("--seed", type=int, help="fuzz: seed (default: random)")
+    parser.add_argument("--seconds", type=int, default=100, help="fuzz: time for all fuzzers together (default: 100)")
+    options = parser.parse_intermixed_args()
+    options.is_long = options.words[:1] in (["long"], ["full"])
+    unknown = [word for word in options.words if word not in LEVELS]
+    if unknown and not options.is_long and options.words != ["gate"]:
+        parser.error(f"unknown level '{unknown[0]}'; choose from: {', '.join(LEVELS)}; or begin with gate, long or full")
+    if options.list and not options.is_long:
+        parser.error("--list needs the mode long")
+    return options
+
+
+def run_long(report: Report, options: argparse.Namespace) -> None:
+    mode, *words = options.words
+    if mode == "full":
         os.environ.setdefault("ATL_CRASH_ROUNDS", "1000")
         os.environ.setdefault("ATL_FULL", "1")
-        options.level = options.level[1:]
-    if not options.level or options.ci:
-        options.level = LEVELS
-    unknown = [level for level in options.level if level not in LEVELS]
-    if unknown:
-        parser.error(f"unknown level '{unknown[0]}'; choose from: {', '.join(LEVELS)}, ci, full")
-    return options
+    files = changes.changed_files(options.base) if words == ["changed"] else changes.all_files()
+    long_tests.run(report, long_tests.select(words, options.base), files)
 
 
 def main() -> int:
     options = parse()
-    report = Report(os.path.join(TOP, "build", "logs"), repeat_failures=options.ci)
+    os.umask(0o022)  # the services run as other users and must be able to read the build
+    if options.words == ["gate"]:
+        return gate.run_in_clone()
+    if options.list:
+        long_tests.print_parts(long_tests.select(options.words[1:], options.base))
+        return 0
+    report = Report(os.path.join(TOP, "build", "logs"), may_skip=bool(options.words) and not options.is_long)
+    begin = time.monotonic()
     with lock(options.build):
-        begin = time.monotonic()
-        for level in options.level:
-            start = time.monotonic()
-            run_level(report, level, options, begin + schedule.level_end_s(level))
-            budget = f" (budget {schedule.BUDGET_S[level]} s)" if options.ci else ""
-            report.say(f"   {level}: {time.monotonic() - start:.0f} s{budget}")
+        if not options.words:
+            gate.run(report)
+        elif install_packages(report) and options.is_long:
+            run_long(report, options)
+        elif not report.failed:
+            for level in options.words:
+                run_level(report, level, options)
     report.say(f"Total: {(time.monotonic() - begin) / 60:.1f} minutes.")
     return report.summary()
 

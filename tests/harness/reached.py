@@ -5,7 +5,9 @@ import re
 import subprocess
 import sys
 
-from schedule import FULL_ONLY, LEVELS, LONG
+from ctests import list_tests
+from long_tests import JOBS, list_benchmarks
+from schedule import GATE_TESTS, LONG, NODE_LEVELS, QUICK_LEVELS, is_in_gate
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 IS_TEST = re.compile(r"(^|/)(test|component|fuzz|bench)_\w+\.(py|c)$")
@@ -16,7 +18,7 @@ def tests_of_ctest(folder: str) -> str:
     listing = subprocess.run(["ctest", "--test-dir", folder, "--show-only=json-v1"], capture_output=True, text=True,
                              check=True).stdout
     tests = [test for test in json.loads(listing)["tests"] if any(
-        one["name"] == "LABELS" and set(one["value"]) & set(LEVELS) for one in test.get("properties", []))]
+        one["name"] == "LABELS" and set(one["value"]) & {*QUICK_LEVELS, *NODE_LEVELS} for one in test.get("properties", []))]
     return "\n".join(" ".join([test["name"], test["name"].split(".", 1)[1], *test.get("command", [])]) for test in tests)
 
 
@@ -45,6 +47,16 @@ def is_reached(name: str, known: str, made: dict[str, str], fuzzed: list[str]) -
     return re.search(rf"(^|[\s/\"@]){re.escape(made.get(name, '?'))}($|[\s\"])", known, re.M) is not None
 
 
+def schedule_faults(folder: str) -> list[str]:
+    tests = list_tests(folder)
+    existing = {*tests, *JOBS, *list_benchmarks()}
+    return [*(f"no test is named {name}" for name in (*LONG, *GATE_TESTS) if name not in existing),
+            *(f"LONG lacks the duration and the folders of {name}" for name, test in tests.items()
+              if test.source.endswith(".py") and not is_in_gate(name) and name not in LONG),
+            *(f"{name} runs alone, so it cannot be in the gate" for name, test in tests.items()
+              if test.runs_alone and is_in_gate(name))]
+
+
 def main(folder: str) -> int:
     listing = subprocess.run(["git", "-C", TOP, "ls-files", "--cached", "--others", "--exclude-standard"],
                              capture_output=True, text=True, check=True).stdout.splitlines()
@@ -55,9 +67,9 @@ def main(folder: str) -> int:
     lost = [name for name in names if not is_reached(name, known, made, fuzzed)]
     for name in lost:
         print(f"{name}: no level of tests/run runs it; register it in CMakeLists.txt")
-    unknown = [name for name in (*LONG, *FULL_ONLY) if name not in known.split()]
-    for name in unknown:
-        print(f"tests/harness/schedule.py: no test is named {name}")
+    unknown = schedule_faults(folder)
+    for fault in unknown:
+        print(f"tests/harness/schedule.py: {fault}")
     print(f"{len(names)} test files, {len(lost)} of them never run")
     return 1 if lost or unknown or not names else 0
 

@@ -2,29 +2,30 @@
 import os
 import subprocess
 import sys
+import threading
 import time
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
-FLAKY_MAX = 3
+running: set[subprocess.Popen[bytes]] = set()
 
 
 class Report:
     """The results of a run so far."""
 
-    def __init__(self, log_dir: str, repeat_failures: bool = False) -> None:
-        self.repeat_failures = repeat_failures
+    def __init__(self, log_dir: str, may_skip: bool = False) -> None:
+        self.may_skip = may_skip
         self.log_dir = log_dir
+        self.lock = threading.RLock()
         self.passed = 0
         self.failed = []
         self.skipped = []
-        self.flaky: list[str] = []
         os.makedirs(log_dir, exist_ok=True)
 
     def log_path(self, name):
         return os.path.join(self.log_dir, name.replace("/", "-") + ".log")
 
     def say(self, text):
-        print(text, flush=True)
+        print(text + "\n", end="", flush=True)  # one write, because several threads report
 
     def add(self, name, ok, seconds, log=None, why="", count=1, failures=()):
         """Records one program: `count` tests passed, or the tests in `failures` failed."""
@@ -38,18 +39,16 @@ class Report:
                 self.show_tail(log)
                 self.say(f"        log: {os.path.relpath(log, TOP)}")
 
-    def may_repeat(self) -> bool:
-        """Returns whether a failed test gets a second try. A run with many failures saves that time."""
-        return self.repeat_failures and len(self.failed) <= FLAKY_MAX and len(self.flaky) <= FLAKY_MAX
-
-    def add_flaky(self, name: str, first_log: str) -> None:
-        self.flaky.append(name)
-        self.say(f"  flaky {name}: failed, then passed; log of the failure: {os.path.relpath(first_log, TOP)}")
-        self.show_tail(first_log)
-
     def skip(self, name, why):
         self.skipped.append(name)
         self.say(f"  skip  {name}: {why}")
+
+    def skip_or_fail(self, name: str, why: str) -> None:
+        """Records a test that lacked root, a program or a file. The gate and the long tests must provide these."""
+        if self.may_skip:
+            self.skip(name, why)
+        else:
+            self.add(name, False, 0, why=f"it did not run: {why}")
 
     def show_tail(self, log, lines=25):
         try:
@@ -60,29 +59,22 @@ class Report:
         for line in tail:
             self.say("        | " + line[:300])
 
-    def run(self, name, command, timeout, env=None, cwd=TOP, is_test=False):
+    def run(self, name, command, timeout, env=None, cwd=TOP):
         """Runs one command as one result. Exit code 77 is a skip, whose reason is the last line."""
         log = self.log_path(name)
         begin = time.monotonic()
         code, why = run_logged(command, log, timeout, env, cwd)
-        if code not in (0, 77) and is_test and self.may_repeat():
-            if run_logged(command, self.log_path(name + ".second"), timeout, env, cwd)[0] == 0:
-                self.add_flaky(name, log)
-                code = 0
         seconds = time.monotonic() - begin
         if code == 77:
             with open(log, encoding="utf-8", errors="replace") as text:
                 last = (text.read().strip().splitlines() or ["no reason given"])[-1]
-            self.skip(name, last)
-            return True
-        self.add(name, code == 0, seconds, log, why)
+            self.skip_or_fail(name, last)
+            return self.may_skip
+        with self.lock:
+            self.add(name, code == 0, seconds, log, why)
         return code == 0
 
     def summary(self):
-        if self.flaky:
-            self.say("Flaky: " + ", ".join(self.flaky))
-        if len(self.flaky) > FLAKY_MAX:
-            self.failed.append(f"more than {FLAKY_MAX} flaky tests")
         if self.failed:
             self.say("Failed: " + ", ".join(self.failed[:40]))
         self.say(f"{self.passed} passed, {len(self.failed)} failed, {len(self.skipped)} skipped")
@@ -98,6 +90,7 @@ def run_logged(command, log, timeout, env=None, cwd=TOP):
         out.flush()
         child = subprocess.Popen(command, stdout=out, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
                                  cwd=cwd, env=environment, start_new_session=True)
+        running.add(child)
         try:
             code = child.wait(timeout=timeout)
             return code, "" if code == 0 else f"exit code {code}"
@@ -107,6 +100,14 @@ def run_logged(command, log, timeout, env=None, cwd=TOP):
                 sys.exit(130)
             out.write(f"\nended after {timeout:.0f} s\n".encode())
             return 124, f"took longer than {timeout:.0f} s"
+        finally:
+            running.discard(child)
+
+
+def end_all_commands() -> None:
+    """Ends the commands of other threads, which get no KeyboardInterrupt."""
+    for child in list(running):
+        end_session(child)
 
 
 def end_session(child):

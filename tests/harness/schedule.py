@@ -1,94 +1,141 @@
-"""Decides which tests a CI run has time for, and in which order. This module does no I/O."""
-from collections.abc import Iterable, Sequence
+"""Decides which tests belong to the gate, and divides the other ones into parts. This module does no I/O."""
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-LIMIT_S = 50 * 60
-# Seconds for each level, in the order of a run. A level passes unused time, or its delay, on to the next level.
-BUDGET_S = {"checks": 720, "build": 5, "unit": 60, "purity": 5, "scenario": 5, "bus": 35, "fuzz": 150, "docs": 90,
-            "bench": 50, "sim": 90, "api": 100, "clients": 200, "web": 120, "component": 360, "testbed": 230, "lab": 480}
-LEVELS = list(BUDGET_S)
-# The first long test of a level may use part of the time that no level owns. The rest is for repeated tests.
-GRACE_S = (LIMIT_S - sum(BUDGET_S.values())) // 2
+# The gate runs every test of these levels, and the tests in GATE_TESTS, unless LONG names a test.
+QUICK_LEVELS = ("unit", "purity", "scenario")
+NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component", "testbed", "debian13", "lab")
+# They assert no time. The longest ones come first, because two run at once.
+GATE_TESTS = ("gate.cluster", "gate.node", "component.bad_input", "component.access", "component.rights",
+              "component.gateway_power", "docs.words", "api.gateway_static", "sim.scenarios", "component.contain")
+# Seconds for each step of the gate, on a new machine with two cores. They leave five of its 25 minutes free.
+GATE_BUDGET_S = {"packages": 120, "builds": 420, "checks": 180, "unit": 120, "nodes": 360}
+
+PART_S = 20 * 60  # leaves five of a part's 25 minutes for the build
+DEFAULT_S = 20  # of a test in C, which LONG need not name
 
 
 class LongTest(NamedTuple):
     seconds: int  # typical duration on two cores
-    folders: tuple[str, ...]  # a change below one of these paths gives the test priority
+    folders: tuple[str, ...] = ()  # a change below one of these paths selects the test, as does a change of the test
 
 
 COMPUTE, CONFIG, GATEWAY = "services/compute-agent/", "services/config-store/", "services/api-gateway/"
-STORAGE = "services/storage-agent/"
+STORAGE, BACKUP, SDN = "services/storage-agent/", "services/backup-agent/", "services/sdn-agent/"
 HA = ("services/ha-", "common/ha/")
-VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "guest/")
+VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "core/hardware/", COMPUTE + "guest/", COMPUTE + "drivers/")
+CT = (COMPUTE + "ct/", COMPUTE + "core/ct/", COMPUTE + "guest/", COMPUTE + "drivers/lxc")
 MOVE = (COMPUTE + "move/", COMPUTE + "core/move/", "common/stream/")
-# Tests that take turns in CI. All other tests run every time.
+C_CODE = ("common/", "services/", "tools/simulate/")
 LONG = {
+    "checks.analyzer_1": LongTest(500, C_CODE),
+    "checks.analyzer_2": LongTest(500, C_CODE),
+    "checks.cppcheck": LongTest(200, C_CODE),
+    "checks.gcc": LongTest(400, ("CMake", "tools/cmake/")),
+    "checks.gcc_analyzer": LongTest(600, ("CMake", "tools/cmake/")),
+    "fuzz.campaign": LongTest(300, ("common/",)),
+    "tsan.threads": LongTest(300, ("common/io/", "common/backup/", "common/stream/")),
     "sim.model": LongTest(75, ("tests/model/",)),
     "sim.mutations": LongTest(20, (*HA, "tools/ha-mutations.txt", "tools/mutate-ha")),
     "sim.random": LongTest(65, (*HA, "tools/simulate/")),
-    "clients.clients": LongTest(80, (GATEWAY, "proto/")),
-    "clients.day": LongTest(200, ("tests/clients/",)),
-    "component.backup_jobs": LongTest(100, ("services/backup-agent/jobs/", "services/backup-agent/core/jobs/")),
-    "component.consoles": LongTest(70, (COMPUTE + "console/", GATEWAY)),
-    "component.ct_backup": LongTest(130, (COMPUTE + "backup/", COMPUTE + "ct/", "common/backup/",
-                                          "services/backup-agent/mover/")),
-    "component.ct_lifecycle": LongTest(80, (COMPUTE + "ct/", COMPUTE + "core/ct/", STORAGE)),
-    "component.guest_image": LongTest(30, ("deploy/",)),
-    "component.kill": LongTest(60, ("common/bus/", "common/task/", "common/service/")),
+    "docs.documents": LongTest(90, ("README.md", "HACKING.md", "deploy/node/", "deploy/quickstart")),
+    "api.gateway": LongTest(70, (GATEWAY + "http/", GATEWAY + "core/")),
+    "api.gateway_load": LongTest(30, (GATEWAY + "http/", GATEWAY + "core/")),
+    "api.gateway_site": LongTest(10, (GATEWAY,)),
+    "clients.clients": LongTest(80, (GATEWAY + "http/", "proto/")),
+    "clients.day": LongTest(200, ("tests/clients/", "proto/")),
+    "web.web": LongTest(150, (GATEWAY + "web/", "tests/web/")),
+    "component.backup_jobs": LongTest(150, (BACKUP + "jobs/", BACKUP + "core/jobs/")),
+    "component.backup_storages": LongTest(20, (STORAGE + "backup/",)),
+    "component.backup_store": LongTest(60, (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/")),
+    "component.bus_link": LongTest(20, ("common/bus/",)),
+    "component.cli": LongTest(340, ("services/cli/",)),
+    "component.concurrent": LongTest(20, (COMPUTE + "guest/", "common/tree/")),
+    "component.consoles": LongTest(70, (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c")),
+    "component.containers": LongTest(40, CT),
+    "component.ct_backup": LongTest(130, (COMPUTE + "backup/", *CT, "common/backup/", BACKUP + "mover/")),
+    "component.ct_lifecycle": LongTest(80, (*CT, STORAGE)),
+    "component.cut_uploads": LongTest(10, (GATEWAY + "upload.c", STORAGE)),
+    "component.events": LongTest(30, (CONFIG + "events/", GATEWAY + "events.c", "tools/subscribe-")),
+    "component.file_restore": LongTest(130, (BACKUP + "mover/browse/", COMPUTE + "backup/file_")),
+    "component.files": LongTest(20, ("common/pure/", "common/tree/")),
+    "component.guest_image": LongTest(30, ("deploy/guest-image/",)),
+    "component.kill": LongTest(60, ("common/bus/", "common/io/", "common/task/", "common/service/")),
     "component.life": LongTest(110, (COMPUTE, STORAGE)),
     "component.many_guests": LongTest(50, ("common/task/", STORAGE)),
-    "component.file_restore": LongTest(130, ("services/backup-agent/mover/browse/", COMPUTE + "backup/file_")),
+    "component.member": LongTest(20, ("common/member/",)),
+    "component.metrics": LongTest(60, (CONFIG + "metrics/", CONFIG + "core/metrics/")),
     "component.package": LongTest(150, ("deploy/",)),
+    "component.package_scripts": LongTest(10, ("deploy/package/",)),
+    "component.pam": LongTest(10, (CONFIG + "identity/",)),
+    "component.quickstart": LongTest(60, ("deploy/",)),
+    "component.sdn_network": LongTest(30, (SDN,)),
+    "component.storage_node": LongTest(20, (STORAGE,)),
+    "component.tasks": LongTest(40, ("common/task/", COMPUTE + "node/")),
     "component.vm": LongTest(110, VM),
-    "component.vm_backup": LongTest(240, (COMPUTE + "backup/", "services/backup-agent/mover/image/", "common/backup/")),
+    "component.vm_backup": LongTest(280, (COMPUTE + "backup/", BACKUP + "mover/image/", "common/backup/")),
     "component.vm_devices": LongTest(80, VM),
+    "component.vm_disks": LongTest(40, VM),
+    "component.vm_power": LongTest(40, VM),
     "component.vm_snapshots": LongTest(150, (*VM, COMPUTE + "disks/", STORAGE)),
-    "testbed.associate": LongTest(50, (GATEWAY, CONFIG + "cluster/join/")),
+    "component.watchdog": LongTest(20, ("services/watchdog/",)),
+    "testbed.associate": LongTest(50, (GATEWAY + "cluster.c", CONFIG + "cluster/join/")),
     "testbed.backup_moves": LongTest(220, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
-    "testbed.cluster": LongTest(210, (CONFIG + "cluster/", "common/member/")),
+    "testbed.cluster": LongTest(480, (CONFIG + "cluster/", "common/member/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.guests": LongTest(65, (COMPUTE + "guest/",)),
-    "testbed.ha": LongTest(40, (*HA, "services/watchdog/")),
-    "testbed.masters": LongTest(45, (GATEWAY, "common/bus/")),
-    "testbed.migration": LongTest(100, MOVE),
-    "testbed.move_ct": LongTest(60, (*MOVE, COMPUTE + "ct/")),
-    "testbed.nemesis": LongTest(65, (CONFIG + "tree/", "common/etcd/", "common/grpc/")),
+    "testbed.ha": LongTest(480, (*HA, "services/watchdog/")),
+    "testbed.healthy": LongTest(660, HA),
+    "testbed.masters": LongTest(75, (GATEWAY + "cluster.c", "common/bus/")),
+    "testbed.migration": LongTest(160, MOVE),
+    "testbed.move_ct": LongTest(180, (*MOVE, COMPUTE + "ct/")),
+    "testbed.nemesis": LongTest(80, (CONFIG + "tree/", "common/etcd/", "common/grpc/")),
     "testbed.preconditions": LongTest(25, MOVE),
     "testbed.remote": LongTest(60, (*MOVE, "common/rest/")),
-    "testbed.replication": LongTest(205, (COMPUTE + "replica/", "services/backup-agent/replication/")),
+    "testbed.replication": LongTest(205, (COMPUTE + "replica/", BACKUP + "replication/")),
     "testbed.stranded": LongTest(80, (CONFIG + "cluster/",)),
+    "testbed.testbed": LongTest(30, ("tests/support/", "deploy/node/")),
     "testbed.upgrade": LongTest(150, ("proto/", "tools/contract/")),
-    "testbed.witness": LongTest(90, (CONFIG + "cluster/witness/",)),
-    "lab.lab": LongTest(480, ("deploy/",)),
+    "testbed.witness": LongTest(390, (CONFIG + "cluster/witness/",)),
+    "lab.lab": LongTest(780, ("deploy/package/",)),
+    "lab.lab_cluster": LongTest(1100),
+    "lab.lab_empty": LongTest(1200),
+    "lab.lab_ha": LongTest(900),
+    "lab.lab_purge": LongTest(900),
+    "lab.lab_quickstart": LongTest(600),
 }
-# Campaigns that run only with ATL_FULL=1.
-FULL_ONLY = ("testbed.healthy", "lab.lab_cluster", "lab.lab_empty", "lab.lab_ha", "lab.lab_purge", "lab.lab_quickstart")
+BENCH_S = 120  # of a benchmark that LONG does not name
 
 
-def level_end_s(level: str) -> int:
-    """Returns the time after the start of the run at which the level should end."""
-    return sum(BUDGET_S[name] for name in LEVELS[:LEVELS.index(level) + 1])
+def is_in_gate(name: str) -> bool:
+    return name in GATE_TESTS or name.split(".")[0] in QUICK_LEVELS and name not in LONG
 
 
-def affected_tests(sources: dict[str, str], changed: Sequence[str]) -> set[str]:
+def seconds_of(name: str) -> int:
+    return LONG[name].seconds if name in LONG else BENCH_S if name.startswith("bench.") else DEFAULT_S
+
+
+def affected_tests(sources: Mapping[str, str], changed: Sequence[str]) -> list[str]:
     """Returns the tests that a change concerns. `sources` maps each test to its script or to the folder that it tests."""
-    return {name for name, source in sources.items()
-            if any(path.startswith((source, *(LONG[name].folders if name in LONG else ()))) for path in changed)}
+    code = [path for path in changed if not path.endswith("/README.md")]
+    return [name for name, source in sources.items()
+            if any(path.startswith((source, *LONG.get(name, LongTest(0)).folders)) for path in code)]
 
 
-def order_long_tests(names: Iterable[str], affected: set[str], turn: int) -> list[str]:
-    """Returns the affected tests first. Within both groups, each turn begins with another test."""
-    def rotate(group: list[str]) -> list[str]:
-        first = turn % max(1, len(group))
-        return group[first:] + group[:first]
-
-    ordered = sorted(names)
-    first = rotate([name for name in ordered if name in affected])
-    rest = rotate([name for name in ordered if name not in affected])
-    if turn // max(1, len(rest)) % 4 == 3:  # keeps a folder that changes all the time from starving the other tests
-        return rest[:1] + first + rest[1:]
-    return first + rest
+def fill_parts(names: Sequence[str], capacity_s: int) -> list[list[str]]:
+    """Keeps the order, so that a part needs few builds."""
+    parts: list[list[str]] = []
+    for name in names:
+        if not parts or sum(map(seconds_of, [*parts[-1], name])) > capacity_s:
+            parts.append([])
+        parts[-1].append(name)
+    return parts
 
 
-def fits(name: str, remaining_s: float, is_first: bool) -> bool:
-    return LONG[name].seconds <= remaining_s + (GRACE_S if is_first else 0)
+def divide(names: Sequence[str], count: int | None = None) -> list[list[str]]:
+    """Returns `count` parts of which the longest is as short as possible; by default as many as PART_S requires."""
+    count = count or len(fill_parts(names, PART_S))
+    capacity_s = max(map(seconds_of, names))
+    while len(parts := fill_parts(names, capacity_s)) > count:
+        capacity_s += 5
+    return parts + [[] for _ in range(count - len(parts))]

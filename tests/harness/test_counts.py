@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The harness counts results, repeats failed tests and gives each long test its turn."""
+"""The harness counts results, lets tests fail, and loses no long test."""
 import contextlib
 import io
 import tempfile
@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import schedule
-from ctests import inner_counts, run_tests
+from ctests import inner_counts, run_node_tests
 from report import Report
 
 UNITTEST = """test_one (__main__.Some.test_one) ... ok
@@ -26,6 +26,7 @@ CMOCKA = """[==========] Running 3 test(s).
 [ RUN      ] reads
 [       OK ] reads
 [ RUN      ] writes
+no AVX-512
 [  SKIPPED ] writes
 [ RUN      ] fails
 [  FAILED  ] fails
@@ -44,48 +45,46 @@ class Counts(unittest.TestCase):
 
     def test_cmocka(self) -> None:
         passed, failed, skipped = inner_counts(CMOCKA)
-        self.assertEqual((passed, failed, [name for name, _ in skipped]), (1, ["fails"], ["writes"]))
+        self.assertEqual((passed, failed, skipped), (1, ["fails"], [("writes", "no AVX-512")]))
 
 
-class Repeats(unittest.TestCase):
-    def run_ctest(self, commands: list[str], repeat: bool = True) -> tuple[int, list[str]]:
-        """Runs the commands as tests of a real ctest. Returns the exit code and the flaky tests."""
+class Failures(unittest.TestCase):
+    def run_ctest(self, command: str, may_skip: bool = False) -> int:
+        """Runs the command as a test of a real ctest, and returns the exit code of the run."""
         with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()):
-            names = [f"unit.t{number}" for number in range(len(commands))]
-            Path(folder, "CTestTestfile.cmake").write_text("".join(
-                f"add_test({name} {command.replace('NAME', name)})\n"
-                f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n" for name, command in zip(names, commands)))
-            report = Report(folder, repeat)
-            run_tests(report, folder, names)
-            return report.summary(), sorted(report.flaky)
+            Path(folder, "CTestTestfile.cmake").write_text(
+                f"add_test(unit.one {command})\nset_tests_properties(unit.one PROPERTIES SKIP_RETURN_CODE 77)\n")
+            report = Report(folder, may_skip)
+            run_node_tests(report, folder, ["unit.one"])
+            return report.summary()
 
-    def test_three_flaky_tests_pass_and_four_fail(self) -> None:
-        fails_once = '/bin/sh -c "! mkdir NAME"'
-        self.assertEqual(self.run_ctest([fails_once] * 3 + ["/bin/true"]), (0, ["unit.t0", "unit.t1", "unit.t2"]))
-        self.assertEqual(self.run_ctest([fails_once] * 4)[0], 1)
-        self.assertEqual(self.run_ctest([fails_once], repeat=False), (1, []))
+    def test_a_failed_test_gets_no_second_try(self) -> None:
+        self.assertEqual(self.run_ctest("/bin/true"), 0)
+        for command in ("/bin/false", "/no/such/program", '/bin/sh -c "! mkdir tried"'):
+            self.assertEqual(self.run_ctest(command), 1, command)
 
-    def test_a_lasting_failure_fails(self) -> None:
-        for command in ("/bin/false", "/no/such/program", '/bin/sh -c "mkdir NAME && exit 1 || exit 77"'):
-            self.assertEqual(self.run_ctest([command]), (1, []), command)
-
-    def test_a_skipped_test_does_not_fail(self) -> None:
-        self.assertEqual(self.run_ctest(['/bin/sh -c "exit 77"']), (0, []))
+    def test_a_test_that_lacks_a_program_fails_the_gate(self) -> None:
+        for command in ('/bin/sh -c "exit 77"', '/bin/printf "Ran 1 test in 1s\\nOK (skipped=1)"'):
+            self.assertEqual((self.run_ctest(command), self.run_ctest(command, may_skip=True)), (1, 0), command)
 
 
-class Turns(unittest.TestCase):
-    sources = {name: f"tests/{name}.py" for name in schedule.LONG if name.startswith("testbed.")}
+class Parts(unittest.TestCase):
+    names = list(schedule.LONG)
 
-    def test_budgets_leave_room_and_hold_each_long_test(self) -> None:
-        self.assertLessEqual(sum(schedule.BUDGET_S.values()), 45 * 60)
-        for name in schedule.LONG:
-            self.assertTrue(schedule.fits(name, schedule.BUDGET_S[name.split(".")[0]], is_first=False), name)
+    def test_the_gate_has_twenty_minutes(self) -> None:
+        self.assertLessEqual(sum(schedule.GATE_BUDGET_S.values()), 20 * 60)
 
-    def test_changed_folders_come_first_and_no_test_starves(self) -> None:
-        affected = schedule.affected_tests(self.sources, ["services/ha-lrm/lock.c", "tests/testbed.witness.py"])
-        self.assertEqual(schedule.order_long_tests(self.sources, affected, 0)[:2], ["testbed.ha", "testbed.witness"])
-        leaders = {schedule.order_long_tests(self.sources, affected, turn)[0] for turn in range(4 * len(self.sources))}
-        self.assertEqual(leaders, set(self.sources))
+    def test_each_long_test_is_in_one_part(self) -> None:
+        for count in (None, 1, 7, 500):
+            parts = schedule.divide(self.names, count)
+            self.assertEqual(([name for part in parts for name in part], len(parts)), (self.names, count or len(parts)))
+        for part in schedule.divide(self.names):
+            self.assertLessEqual(sum(map(schedule.seconds_of, part)), schedule.PART_S, part)
+
+    def test_a_change_selects_the_tests_of_its_folder(self) -> None:
+        sources = {name: f"tests/{name}.py" for name in self.names if name.startswith("testbed.")}
+        changed = ["services/watchdog/main.c", "tests/testbed.witness.py", "common/stream/README.md"]
+        self.assertEqual(schedule.affected_tests(sources, changed), ["testbed.ha", "testbed.witness"])
 
 
 if __name__ == "__main__":

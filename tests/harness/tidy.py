@@ -1,7 +1,8 @@
 """Runs clang-tidy in parallel. It checks a source again only after a change of the source, its headers or the settings.
 
-usage: tidy.py BUILD_FOLDER [FILE...]     For a header, it checks one source that includes the header.
+For a header, it checks one source that includes the header.
 """
+import argparse
 import concurrent.futures
 import functools
 import hashlib
@@ -12,6 +13,8 @@ import sys
 from pathlib import Path
 
 from report import TOP
+
+NO_ANALYZER = "--checks=-clang-analyzer-*"  # the path analysis takes nine tenths of the time
 
 
 def dependencies(folder: str) -> dict[str, list[str]]:
@@ -52,25 +55,33 @@ def cache_keys(folder: str, files: list[str]) -> dict[str, str]:
     return keys
 
 
-def check_source(folder: str, source: str) -> tuple[int, str]:
+def check_source(folder: str, is_quick: bool, source: str) -> tuple[int, str]:
     command = ["clang-tidy", "-p", folder, "--quiet", source]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=600)
-    if "PLEASE submit a bug report" in done.stderr:  # the path analysis of clang-tidy 14 crashes on some files
+    done = subprocess.run([*command, NO_ANALYZER] if is_quick else command, capture_output=True, text=True, timeout=600)
+    if not is_quick and "PLEASE submit a bug report" in done.stderr:  # the path analysis of clang-tidy 14 crashes on some files
         print(f"{os.path.relpath(source, TOP)}: clang-tidy crashed; checking again without clang-analyzer")
-        done = subprocess.run([*command, "--checks=-clang-analyzer-*"], capture_output=True, text=True, timeout=600)
+        done = subprocess.run([*command, NO_ANALYZER], capture_output=True, text=True, timeout=600)
     lines = [line for line in done.stdout.splitlines() if line.strip()]
     return done.returncode, "\n".join(lines) or done.stderr
 
 
-def main(folder: str, files: list[str]) -> int:
-    cache = Path(TOP, "build", "tidy-cache")
-    cache.mkdir(exist_ok=True)
-    keys = cache_keys(folder, files)
-    pending = [source for source, key in sorted(keys.items()) if not (cache / key).exists()]
-    print(f"{len(keys)} sources, {len(pending)} to check")
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=os.path.abspath, help="the build folder")
+    parser.add_argument("files", nargs="*", help="default: all")
+    parser.add_argument("--quick", action="store_true", help="leave out the path analysis")
+    parser.add_argument("--half", type=int, choices=(0, 1), help="check only every second source")
+    options = parser.parse_intermixed_args()
+    cache = Path(TOP, "build", "tidy-cache", "quick" if options.quick else "analyzer")
+    cache.mkdir(parents=True, exist_ok=True)
+    keys = cache_keys(options.folder, options.files)
+    sources = sorted(keys) if options.half is None else sorted(keys)[options.half::2]
+    pending = [source for source in sources if not (cache / keys[source]).exists()]
+    check = functools.partial(check_source, options.folder, options.quick)
+    print(f"{len(sources)} sources, {len(pending)} to check")
     bad = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 2) as pool:
-        for source, (code, text) in zip(pending, pool.map(functools.partial(check_source, folder), pending)):
+        for source, (code, text) in zip(pending, pool.map(check, pending)):
             if code == 0:
                 (cache / keys[source]).touch()
             else:
@@ -81,4 +92,4 @@ def main(folder: str, files: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(sys.argv[1]), sys.argv[2:]))
+    sys.exit(main())

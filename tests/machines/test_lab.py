@@ -11,7 +11,7 @@ from support import lab_image, manual
 from support.console import Screen, Terminal
 from support.lab import UNITS, Lab, all_active
 from support.rest import ApiError
-from support.skips import require_root, slow
+from support.skips import require_root
 from support.wait import wait_until
 
 VM, CT, QUOTA_CT = 100, 101, 102
@@ -165,7 +165,6 @@ class Smoke(unittest.TestCase):
                 return False
         self.assertTrue(wait_until(180, answers, 1), "the guest's agent does not answer")
 
-    @slow("takes several minutes on an emulated machine", run_if_named=True)
     def test_5_backups_work_inside_the_units(self) -> None:
         def newest(storage: str, vmid: int) -> str:
             return max(row["volid"] for row in self.rest.get(f"/nodes/l1/storage/{storage}/content", content="backup",

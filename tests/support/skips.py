@@ -1,10 +1,8 @@
-"""Skipping a whole test script that this machine cannot run, and slow tests outside a full run."""
+"""Skipping a whole test script that this machine cannot run. In the gate and the long tests, a skip is a failure."""
 import os
 import shutil
 import sys
-import unittest
-from collections.abc import Callable
-from typing import Any, NoReturn
+from typing import NoReturn
 
 EXIT_SKIPPED = 77  # SKIP_RETURN_CODE in tests/CMakeLists.txt
 FULL = bool(os.environ.get("ATL_FULL"))
@@ -25,8 +23,3 @@ def require_programs(*names: str) -> None:
     missing = [name for name in names if shutil.which(name) is None]
     if missing:
         skip("not installed: " + " ".join(missing))
-
-
-def slow(reason: str, run_if_named: bool = False) -> Callable[[Any], Any]:
-    """Marks a test that needs a full run. With run_if_named, it also runs when the script has arguments."""
-    return unittest.skipUnless(FULL or (run_if_named and len(sys.argv) > 1), f"{reason}: tests/run full, or ATL_FULL=1")

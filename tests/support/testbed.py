@@ -150,7 +150,7 @@ class Testbed:
                 raise NodeError("start the testbed", f"{folder} already exists and is not a testbed's folder",
                                 "use another --name")
         if shutil.which("etcd") is None or shutil.which("corosync") is None:
-            run(os.path.join(TOP, "tools", "install-packages.sh"), "build", "run", "guest", "launcher", "test")
+            run(os.path.join(TOP, "tools", "install-packages.sh"), "build", "run", "guest", "launcher", "test", "long")
         os.makedirs(LIBVIRT_CACHE, exist_ok=True)
         if not self.persistent:
             cleanup.clean_up_on_sigterm(self.down)

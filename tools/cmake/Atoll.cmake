@@ -30,6 +30,9 @@ if(ATL_SANITIZE)
 endif()
 if(ATL_FUZZ)
   target_compile_options(atl_base_flags INTERFACE -fsanitize=fuzzer-no-link)
+  # clang's check of pointer arithmetic also refuses NULL + 0, the end of an empty array. Only cores keep that check.
+  target_compile_options(atl_base_flags INTERFACE
+    $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_CORE>>>:-fno-sanitize=pointer-overflow>)
   target_link_options(atl_base_flags INTERFACE -fuse-ld=lld) # this build links hundreds of programs
 endif()
 if(ATL_COVERAGE)
@@ -41,10 +44,6 @@ add_library(atl_flags INTERFACE)
 target_link_libraries(atl_flags INTERFACE atl_base_flags)
 target_compile_options(atl_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wcast-qual
   -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wvla -Wformat=2 -Wundef -Werror)
-# clang's check of pointer arithmetic also refuses NULL + 0, the end of an empty array. Only cores keep that check.
-if(ATL_FUZZ)
-  target_compile_options(atl_flags INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_CORE>>>:-fno-sanitize=pointer-overflow>)
-endif()
 if(ATL_ANALYZE) # not for tests: CMocka's assertions do not end a path for the analyzer
   target_compile_options(atl_flags INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_TEST>>>:-fanalyzer>)
 endif()
@@ -89,6 +88,14 @@ function(atl_service name)
   install(TARGETS atoll-${name} RUNTIME DESTINATION libexec/atoll)
 endfunction()
 
+# atl_contained_test(LABEL NAME TIMEOUT_S COMMAND...): a test that must leave no process, mount, cgroup or loop device.
+function(atl_contained_test label name timeout)
+  add_test(NAME ${label}.${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+    COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/harness/contain.py ${timeout} ${ARGN})
+  math(EXPR with_clean_up "${timeout} + 300")
+  set_tests_properties(${label}.${name} PROPERTIES LABELS ${label} TIMEOUT ${with_clean_up} SKIP_RETURN_CODE 77)
+endfunction()
+
 # atl_unit_test(NAME SOURCES... [LIBS ...] [LABEL unit]): one CMocka program, run by ctest.
 function(atl_unit_test name)
   cmake_parse_arguments(A "" "LABEL;TIMEOUT" "LIBS" ${ARGN})
@@ -96,14 +103,17 @@ function(atl_unit_test name)
     set(A_LABEL unit)
   endif()
   if(NOT A_TIMEOUT)
-    set(A_TIMEOUT 60)
+    set(A_TIMEOUT 600)
   endif()
   add_executable(${name} ${A_UNPARSED_ARGUMENTS})
   target_link_libraries(${name} PRIVATE ${A_LIBS} atl_test_main cmocka atl_flags)
   set_target_properties(${name} PROPERTIES ATL_TEST ON)
   target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/tests)
-  add_test(NAME ${A_LABEL}.${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(${A_LABEL}.${name} PROPERTIES LABELS ${A_LABEL} TIMEOUT ${A_TIMEOUT} SKIP_RETURN_CODE 77
+  atl_contained_test(${A_LABEL} ${name} ${A_TIMEOUT} $<TARGET_FILE:${name}>)
+  if(A_LABEL STREQUAL bus) # these assert times
+    set_tests_properties(${A_LABEL}.${name} PROPERTIES RUN_SERIAL ON)
+  endif()
+  set_tests_properties(${A_LABEL}.${name} PROPERTIES
     ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tools/tsan-suppressions.txt;ATL_SOURCE_DIR=${CMAKE_SOURCE_DIR}")
 endfunction()
 

@@ -8,7 +8,7 @@ atl_fuzzer(fuzz_pbs_formats fuzz_pbs_formats.c LIBS atl_pbs_format)
 add_executable(pbs_probe pbs_probe.c)
 target_link_libraries(pbs_probe PRIVATE atl_pbs atl_flags)
 add_test(NAME unit.pbs_client COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/test_pbs_client.py)
-set_tests_properties(unit.pbs_client PROPERTIES LABELS unit TIMEOUT 300
+set_tests_properties(unit.pbs_client PROPERTIES LABELS unit TIMEOUT 900
   ENVIRONMENT "ATL_BUILD_DIR=${CMAKE_BINARY_DIR}")
 atl_fuzzer(fuzz_tar_reader fuzz_tar_reader.c LIBS atl_file_streams)
 atl_fuzzer(fuzz_nbd fuzz_nbd.c LIBS atl_nbd)

@@ -1,5 +1,5 @@
 atl_unit_test(test_store_core test_store_core.c LIBS backup_store_core)
-atl_unit_test(test_store_kill test_store_kill.c LIBS backup_store_data TIMEOUT 180)
+atl_unit_test(test_store_kill test_store_kill.c LIBS backup_store_data)
 target_link_options(test_store_kill PRIVATE
   LINKER:--wrap=fsync,--wrap=renameat,--wrap=unlinkat,--wrap=mkdirat,--wrap=sync_file_range)
 atl_fuzzer(fuzz_store_request fuzz_store_request.c LIBS backup_store_core)

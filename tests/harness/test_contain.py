@@ -1,0 +1,54 @@
+#!/usr/bin/python3
+"""contain.py names and removes the things that a test leaves behind, and nothing else."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+CONTAIN = str(Path(__file__).with_name("contain.py"))
+LEAVE_ALL = """
+truncate -s 8M image; mke2fs -q image; losetup --find --show image >device
+mkdir mounted; mount "$(cat device)" mounted; fsfreeze --freeze mounted
+setsid sleep 600 >/dev/null 2>&1 & echo $! >pid
+mkdir "$CGROUP"; echo $! >"$CGROUP/cgroup.procs"
+"""
+
+
+class Contain(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        hierarchy = next(path for path in ("/sys/fs/cgroup/freezer", "/sys/fs/cgroup") if os.path.isdir(path))
+        self.cgroup = f"{hierarchy}/atoll-contain-{os.getpid()}"
+
+    def run_test(self, script: str, timeout_s: int = 600, leave_s: int = 0) -> tuple[int, str]:
+        done = subprocess.run([sys.executable, CONTAIN, str(timeout_s), "sh", "-ec", script], cwd=self.folder, text=True,
+                              env={**os.environ, "CGROUP": self.cgroup, "ATL_LEAVE_SECONDS": str(leave_s)},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        return done.returncode, done.stdout
+
+    def test_leftovers_are_named_and_removed(self) -> None:
+        bystander = subprocess.Popen(["sleep", "600"])
+        self.addCleanup(bystander.wait)
+        self.addCleanup(bystander.kill)
+        code, output = self.run_test(LEAVE_ALL)
+        device, pid = ((self.folder / name).read_text().strip() for name in ("device", "pid"))
+        self.assertEqual(code, 1)
+        for thing in (f"process {pid}", f"mount {self.folder}/mounted", f"cgroup {self.cgroup}", f"loop device {device}"):
+            self.assertIn(thing, output)
+        self.assertNotIn("cannot remove", output)
+        self.assertEqual(subprocess.check_output(["losetup", "-j", self.folder / "image"]), b"")
+        self.assertFalse(os.path.exists(f"/proc/{pid}") or os.path.exists(self.cgroup))
+        self.assertIsNone(bystander.poll())
+
+    def test_the_exit_code_stays_and_a_process_may_end_late(self) -> None:
+        self.assertEqual(self.run_test("sleep 0.3 & exit 77", leave_s=600), (77, ""))
+
+    def test_a_test_that_hangs_is_stopped(self) -> None:
+        code, output = self.run_test("exec sleep 600", timeout_s=0)
+        self.assertEqual((code, "stopped after" in output), (1, True))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
