@@ -157,7 +157,7 @@ void atl_pbs_query_add_place(struct atl_buf *query, const struct atl_pbs_client 
 static atl_ns make_deadline(const struct atl_pbs_client *client)
 {
     int timeout_ms = client->repository.timeout_ms;
-    return atl_pbs_now() + (timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS) * ATL_MS;
+    return atl_clock_monotonic() + (timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS) * ATL_MS;
 }
 
 /* `headers` are complete lines. */
@@ -268,7 +268,7 @@ static enum atl_code log_in(struct atl_pbs_client *client, atl_ns deadline, stru
     atl_buf_text(&client->ticket_headers, "Cookie: PBSAuthCookie=");
     add_escaped(&client->ticket_headers, ticket);
     atl_buf_printf(&client->ticket_headers, "\r\nCSRFPreventionToken: %s\r\n", token);
-    client->ticket_until = atl_pbs_now() + TICKET_USE;
+    client->ticket_until = atl_clock_monotonic() + TICKET_USE;
     return ATL_OK;
 }
 
@@ -284,7 +284,7 @@ static enum atl_code run_authenticated(struct atl_pbs_client *client, const stru
                        client->password);
     } else {
         pthread_mutex_lock(&client->lock);
-        if (atl_pbs_now() >= client->ticket_until)
+        if (atl_clock_monotonic() >= client->ticket_until)
             code = log_in(client, exchange->deadline, err);
         atl_buf_add(&headers, client->ticket_headers.data, client->ticket_headers.length);
         pthread_mutex_unlock(&client->lock);

@@ -20,13 +20,6 @@ enum { READ_BUFFER_BYTES = 34 << 10, KEEPALIVE_SECONDS = 60 };
 
 static BIO_METHOD *output_method;
 
-atl_ns atl_pbs_now(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * ATL_SECOND + now.tv_nsec;
-}
-
 /* TLS writes to memory. One system call then sends many records, and never raises SIGPIPE. */
 static int on_tls_output(BIO *bio, const char *bytes, int size)
 {
@@ -68,7 +61,7 @@ SSL_CTX *atl_pbs_tls_new(bool use_authorities)
 static bool wait_for(struct pollfd *fds, size_t count, atl_ns deadline)
 {
     for (;;) {
-        atl_ns left = deadline - atl_pbs_now();
+        atl_ns left = deadline - atl_clock_monotonic();
         if (left <= 0)
             return false;
         if (poll(fds, count, left > ATL_HOUR ? 3600000 : (int)(left / ATL_MS) + 1) > 0)
@@ -113,7 +106,7 @@ static enum atl_code connect_socket(const struct atl_pbs_repository *repository,
                         repository->server, gai_strerror(result));
     int fd = -1, failure = 0;
     for (const struct addrinfo *address = addresses; address && fd < 0; address = address->ai_next) {
-        atl_ns now = atl_pbs_now(); /* a silent address leaves time for the next one */
+        atl_ns now = atl_clock_monotonic(); /* a silent address leaves time for the next one */
         fd = connect_address(address, address->ai_next ? now + (deadline - now) / 2 : deadline);
         failure = errno;
     }

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "backup/client.h"
+#include "io/loop.h"
 
 struct atl_pbs_connection {
     int fd;
@@ -14,8 +15,6 @@ struct atl_pbs_connection {
     struct atl_buf unsent; /* encrypted bytes */
     size_t sent;           /* of `unsent` */
 };
-
-atl_ns atl_pbs_now(void); /* monotonic */
 
 SSL_CTX *atl_pbs_tls_new(bool use_authorities);
 /* Connects, and checks the certificate. Errors: UNAVAILABLE, DEADLINE. */

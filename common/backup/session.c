@@ -14,6 +14,7 @@
 #include "backup/connection.h"
 #include "backup/format/http_reply.h"
 #include "backup/transfer.h"
+#include "io/thread.h"
 
 enum {
     WINDOW_BYTES = 1 << 30, /* the requests bound the memory, so the window need not */
@@ -220,7 +221,7 @@ static bool has_ended(nghttp2_session *http)
 
 static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_error *err)
 {
-    atl_ns active_at = atl_pbs_now();
+    atl_ns active_at = atl_clock_monotonic();
     for (;;) {
         int open_calls = submit_calls(session); /* resets wake_fd, so the flags are read after it */
         if (session->stopping || session->cancelled)
@@ -230,7 +231,7 @@ static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_err
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "lost the connection to the backup server %s",
                             session->authority);
         if (sent > 0 || received > 0) {
-            active_at = atl_pbs_now();
+            active_at = atl_clock_monotonic();
             continue;
         }
         atl_ns deadline = active_at + (open_calls ? session->silence_limit : PING_PERIOD);
@@ -242,14 +243,14 @@ static enum atl_code serve_calls(struct atl_pbs_session *session, struct atl_err
         if (!woken)
             nghttp2_submit_ping(session->http, NGHTTP2_FLAG_NONE, NULL);
         if (!open_calls)
-            active_at = atl_pbs_now();
+            active_at = atl_clock_monotonic();
     }
 }
 
 /* Waits until the server closes. It has then released its locks, and the next session can begin at once. */
 static void say_goodbye(struct atl_pbs_session *session)
 {
-    atl_ns deadline = atl_pbs_now() + CLOSE_WAIT;
+    atl_ns deadline = atl_clock_monotonic() + CLOSE_WAIT;
     nghttp2_session_terminate_session(session->http, NGHTTP2_NO_ERROR);
     if (send_frames(session) < 0)
         return;
@@ -340,7 +341,7 @@ enum atl_code atl_pbs_session_open(struct atl_pbs_client *client, enum atl_pbs_s
     if (nghttp2_session_mem_recv(session->http, (const uint8_t *)early.data, early.length) < 0)
         code =
             atl_fail(err, ATL_E_IO, NULL, "the backup server %s does not speak HTTP/2", session->authority);
-    else if (session->wake_fd < 0 || !atl_pbs_thread_start(&session->thread, run_session, session))
+    else if (session->wake_fd < 0 || atl_thread_start(&session->thread, run_session, session) != 0)
         code = atl_fail(err, ATL_E_LIMIT, NULL, "cannot start the thread of a backup session");
     if (code == ATL_OK)
         *ret_session = session;

@@ -1,11 +1,7 @@
 /* The threads, the first error, the progress and the speed limit of a transfer. */
 #include "backup/transfer.h"
 
-#include <sched.h>
-#include <signal.h>
-#include <time.h>
-
-#include "backup/connection.h"
+#include "io/wait.h"
 
 enum { DEFAULT_THREADS_MAX = 16 };
 #define THROTTLE_STEP (50 * ATL_MS)
@@ -14,16 +10,6 @@ void atl_pbs_packer_done(struct atl_pbs_packer *packer)
 {
     atl_pbs_codec_free(packer->codec);
     atl_buf_done(&packer->blob);
-}
-
-bool atl_pbs_thread_start(pthread_t *ret_thread, void *(*run)(void *), void *context)
-{
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int result = pthread_create(ret_thread, NULL, run, context);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return result == 0;
 }
 
 void atl_pbs_transfer_init(struct atl_pbs_transfer *transfer, atl_pbs_progress_fn *on_progress, void *context)
@@ -35,7 +21,7 @@ void atl_pbs_transfer_init(struct atl_pbs_transfer *transfer, atl_pbs_progress_f
 
 void atl_pbs_transfer_done(struct atl_pbs_transfer *transfer)
 {
-    atl_assert(transfer->thread_count == 0);
+    atl_assert(transfer->threads.count == 0);
     pthread_cond_destroy(&transfer->changed);
     pthread_mutex_destroy(&transfer->lock);
 }
@@ -43,9 +29,8 @@ void atl_pbs_transfer_done(struct atl_pbs_transfer *transfer)
 /* More threads than cores, because each thread also waits for the disk and the server. */
 size_t atl_pbs_count_default_threads(void)
 {
-    cpu_set_t cores;
-    size_t count =
-        sched_getaffinity(0, sizeof cores, &cores) == 0 ? 2 * (size_t)CPU_COUNT(&cores) + 2 : SIZE_MAX;
+    size_t cores = atl_core_count();
+    size_t count = cores > 0 ? 2 * cores + 2 : SIZE_MAX;
     return count < DEFAULT_THREADS_MAX ? count : DEFAULT_THREADS_MAX;
 }
 
@@ -54,18 +39,16 @@ void atl_pbs_transfer_start(struct atl_pbs_transfer *transfer, size_t count, siz
 {
     if (count == 0)
         count = atl_pbs_count_default_threads();
-    while (transfer->thread_count < count && transfer->thread_count < useful &&
-           transfer->thread_count < ATL_PBS_THREADS_MAX &&
-           atl_pbs_thread_start(&transfer->threads[transfer->thread_count], run, context))
-        transfer->thread_count++;
-    if (transfer->thread_count == 0 && useful > 0)
+    count = count < useful ? count : useful;
+    atl_threads_grow(&transfer->threads, count < ATL_PBS_THREADS_MAX ? count : ATL_PBS_THREADS_MAX, run,
+                     context);
+    if (transfer->threads.count == 0 && useful > 0)
         atl_pbs_transfer_fail(transfer, ATL_E_LIMIT, &(struct atl_error){.text = "cannot start a thread"});
 }
 
 enum atl_code atl_pbs_transfer_join(struct atl_pbs_transfer *transfer, struct atl_error *err)
 {
-    while (transfer->thread_count > 0)
-        pthread_join(transfer->threads[--transfer->thread_count], NULL);
+    (void)atl_threads_join(&transfer->threads, 0);
     return atl_pbs_transfer_check(transfer, err);
 }
 
@@ -113,11 +96,12 @@ void atl_pbs_throttle_wait(struct atl_pbs_throttle *throttle, size_t size, const
     if (throttle->bytes_per_second == 0)
         return;
     atl_ns cost = (atl_ns)(size * (uint64_t)ATL_SECOND / throttle->bytes_per_second);
-    atl_ns now = atl_pbs_now(), before = throttle->paid_until, until;
+    atl_ns now = atl_clock_monotonic(), before = throttle->paid_until, until;
     do
         until = (before > now ? before : now) + cost;
     while (!atomic_compare_exchange_weak(&throttle->paid_until, &before, until));
-    for (; now < until && !*stop && !*other_stop; now = atl_pbs_now())
-        nanosleep(&(struct timespec){.tv_nsec = until - now < THROTTLE_STEP ? until - now : THROTTLE_STEP},
-                  NULL);
+    struct atl_wait wait = atl_wait_begin(until - now, THROTTLE_STEP);
+    wait.cancel = stop;
+    while (!*other_stop && atl_wait_pause(&wait)) {
+    }
 }

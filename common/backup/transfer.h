@@ -2,11 +2,11 @@
 #ifndef ATL_BACKUP_TRANSFER_H
 #define ATL_BACKUP_TRANSFER_H
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 #include "backup/format/blob.h"
 #include "backup/progress.h"
+#include "io/thread.h"
 
 enum { ATL_PBS_THREADS_MAX = 64 };
 
@@ -18,8 +18,7 @@ struct atl_pbs_transfer {
     struct atl_pbs_progress progress;
     atl_pbs_progress_fn *on_progress;
     void *context;
-    pthread_t threads[ATL_PBS_THREADS_MAX];
-    size_t thread_count;
+    struct atl_threads threads;
 };
 
 /* The buffers with which one thread encodes or decodes blobs. All zero is valid. */
@@ -30,8 +29,6 @@ struct atl_pbs_packer {
 void atl_pbs_packer_done(struct atl_pbs_packer *packer);
 
 size_t atl_pbs_count_default_threads(void);
-/* Starts a thread that receives no signals. */
-ATL_MUST_CHECK bool atl_pbs_thread_start(pthread_t *ret_thread, void *(*run)(void *), void *context);
 
 void atl_pbs_transfer_init(struct atl_pbs_transfer *transfer, atl_pbs_progress_fn *on_progress,
                            void *context);

@@ -1,5 +1,5 @@
 /* The event loop. */
-#include "io/loop.h"
+#include "io/loop_internal.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -9,7 +9,6 @@
 #include <sys/signalfd.h>
 #include <time.h>
 #include <unistd.h>
-#include <zmq.h>
 
 enum { EVENTS_PER_ROUND = 128, MESSAGES_PER_ROUND = 256 };
 
@@ -21,6 +20,7 @@ struct atl_watch {
     struct atl_watch *previous;
     struct atl_watch *next_pending;
     void *socket; /* ZeroMQ socket, or NULL */
+    bool (*is_readable)(void *socket);
     atl_ready_fn *fn;
     void *user;
     int fd;
@@ -80,13 +80,22 @@ int64_t atl_clock_wall_seconds(void)
     return read_clock(CLOCK_REALTIME) / ATL_SECOND;
 }
 
-struct atl_loop *atl_loop_new(void)
+struct atl_loop *atl_loop_try_new(void)
 {
+    int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (epoll_fd < 0)
+        return NULL;
     struct atl_loop *loop = atl_new0(struct atl_loop);
-    loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    atl_assert(loop->epoll_fd >= 0);
+    loop->epoll_fd = epoll_fd;
     loop->signal_fd = -1;
     loop->now = atl_clock_monotonic();
+    return loop;
+}
+
+struct atl_loop *atl_loop_new(void)
+{
+    struct atl_loop *loop = atl_loop_try_new();
+    atl_assert(loop != NULL);
     return loop;
 }
 
@@ -193,14 +202,12 @@ static void remove_from_pending(struct atl_watch *watch)
     watch->pending = false;
 }
 
-struct atl_watch *atl_loop_zmq(struct atl_loop *loop, void *socket, atl_ready_fn *fn, void *user)
+struct atl_watch *atl_loop_socket(struct atl_loop *loop, int fd, void *socket,
+                                  bool (*is_readable)(void *socket), atl_ready_fn *fn, void *user)
 {
-    int fd = -1;
-    size_t size = sizeof fd;
-    int rc = zmq_getsockopt(socket, ZMQ_FD, &fd, &size);
-    atl_assert(rc == 0);
     struct atl_watch *watch = watch_new(loop, &loop->zmq_watches, fd, ATL_READ, fn, user);
     watch->socket = socket;
+    watch->is_readable = is_readable;
     atl_watch_touch(watch);
     return watch;
 }
@@ -344,13 +351,6 @@ static void fire_due(struct atl_loop *loop)
 
 /* --- a round --- */
 
-static bool zmq_readable(void *socket)
-{
-    int events = 0;
-    size_t size = sizeof events;
-    return zmq_getsockopt(socket, ZMQ_EVENTS, &events, &size) == 0 && (events & ZMQ_POLLIN);
-}
-
 /*
  * Serves the pending sockets, each up to a message count and a time slice. Returns true if it served any,
  * because their callbacks may have made other sockets ready.
@@ -364,7 +364,7 @@ static bool serve_zmq(struct atl_loop *loop)
         int served = 0;
         bool spent = false;
         atl_ns end = atl_clock_monotonic() + SOCKET_TIME;
-        while (!watch->dead && !spent && zmq_readable(watch->socket)) {
+        while (!watch->dead && !spent && watch->is_readable(watch->socket)) {
             watch->fn(watch->user, ATL_READ);
             served++;
             spent = served == MESSAGES_PER_ROUND || atl_clock_monotonic() >= end;

@@ -14,11 +14,13 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "io/loop_internal.h"
 #include "pure/buf.h"
 
 enum { READ_SIZE = 65536, ENV_MAX = 64 };
-#define KILL_AFTER (2 * ATL_SECOND)
-#define DRAIN_FOR  (2 * ATL_SECOND)
+#define KILL_AFTER    (2 * ATL_SECOND)
+#define DRAIN_FOR     (2 * ATL_SECOND)
+#define CANCEL_PERIOD (50 * ATL_MS)
 
 static const char search_path[] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -27,6 +29,7 @@ struct pipe_end {
     int fd; /* -1: none, or at its end */
     struct atl_watch *watch;
     struct atl_buf buf;
+    atl_process_data_fn *consume; /* NULL: buf keeps the output */
 };
 
 struct atl_process {
@@ -35,6 +38,8 @@ struct atl_process {
     int pid_fd;
     struct atl_watch *pid_watch;
     struct atl_timer *timer; /* the timeout, the kill after it, or the end of reading after the child's end */
+    struct atl_timer *cancel_timer;
+    const atomic_bool *cancel;
     struct pipe_end input;
     struct pipe_end output;
     struct pipe_end errors;
@@ -42,6 +47,7 @@ struct atl_process {
     size_t capture;
     struct atl_process_end end;
     bool ended;
+    bool *done; /* set after the callback; may be NULL */
     atl_process_fn *fn;
     void *user;
 };
@@ -122,9 +128,11 @@ static void choose_descriptors(struct launch *launch, const struct atl_process_o
     }
     if (given[0] <= 0 && options->input != NULL)
         create_pipe(launch, 0, &process->input);
-    if (given[1] <= 0 && options->capture > 0)
+    if (given[1] <= 0 && (options->capture > 0 || options->on_output != NULL))
         create_pipe(launch, 1, &process->output);
-    if (given[2] <= 0 && options->capture > 0)
+    if (options->merges_errors)
+        launch->child_fds[2] = launch->child_fds[1];
+    else if (given[2] <= 0 && (options->capture > 0 || options->on_errors != NULL))
         create_pipe(launch, 2, &process->errors);
     if (launch->child_fds[0] < 0) {
         launch->child_fds[0] = launch->close_after[0] = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -177,7 +185,13 @@ static void exec_program(struct launch *launch, const struct atl_process_options
     size_t count = 2;
     for (size_t i = 0; options->env != NULL && options->env[i] != NULL; i++) {
         atl_assert(count < ENV_MAX - 1);
-        env[count++] = options->env[i];
+        const char *variable = options->env[i];
+        if (strncmp(variable, "PATH=", 5) == 0)
+            env[0] = variable;
+        else if (strncmp(variable, "LC_ALL=", 7) == 0)
+            env[1] = variable;
+        else
+            env[count++] = variable;
     }
     env[count] = NULL;
     union { /* posix_spawn does not modify these, but its parameters are not const */
@@ -226,11 +240,14 @@ static void destroy_process(struct atl_process *process)
     close_end(&process->input);
     close_end(&process->output);
     close_end(&process->errors);
+    if (process->input.buf.data != NULL) /* it may be a password */
+        explicit_bzero(process->input.buf.data, process->input.buf.length);
     atl_buf_done(&process->input.buf);
     atl_buf_done(&process->output.buf);
     atl_buf_done(&process->errors.buf);
     atl_watch_free(process->pid_watch);
     atl_timer_free(process->timer);
+    atl_timer_free(process->cancel_timer);
     if (process->pid_fd >= 0)
         (void)close(process->pid_fd);
     free(process);
@@ -251,13 +268,38 @@ static void finish_process(struct atl_process *process)
     process->end.errors = text_of(&process->errors);
     process->end.errors_size = process->errors.buf.length;
     process->fn(&process->end, process->user);
+    if (process->done != NULL)
+        *process->done = true;
     destroy_process(process);
+}
+
+static void cancel_process(struct atl_process *process)
+{
+    process->end.cancelled = true;
+    atl_process_signal(process, SIGKILL);
+}
+
+/* Passes one read to the consumer. Closes the pipe at its end, and after a cancellation. */
+static bool pass_output(struct pipe_end *end)
+{
+    uint8_t bytes[READ_SIZE];
+    ssize_t got = read(end->fd, bytes, sizeof bytes);
+    if (got < 0 && (errno == EAGAIN || errno == EINTR))
+        return false;
+    if (got > 0 && !end->process->end.cancelled && !end->consume(bytes, (size_t)got, end->process->user))
+        cancel_process(end->process);
+    if (got <= 0 || end->process->end.cancelled)
+        close_end(end);
+    return end->fd >= 0;
 }
 
 static void on_drain_timeout(void *user)
 {
     struct atl_process *process = user;
     process->timer = NULL; /* a one-shot timer frees itself */
+    while (process->output.consume != NULL && process->output.fd >= 0 && pass_output(&process->output)) {
+        /* a slow consumer must not lose the rest */
+    }
     finish_process(process);
 }
 
@@ -319,6 +361,13 @@ static void on_timeout(void *user)
     process->timer = atl_loop_timer(process->loop, KILL_AFTER, 0, kill_now, process);
 }
 
+static void on_cancel_check(void *user)
+{
+    struct atl_process *process = user;
+    if (atomic_load(process->cancel))
+        cancel_process(process);
+}
+
 /* --- pipes --- */
 
 static void on_output(void *user, unsigned int events)
@@ -326,6 +375,11 @@ static void on_output(void *user, unsigned int events)
     (void)events;
     struct pipe_end *end = user;
     struct atl_process *process = end->process;
+    if (end->consume != NULL) {
+        if (!pass_output(end))
+            maybe_finish(process);
+        return;
+    }
     char spare[4096];
     size_t capacity = process->capture - end->buf.length;
     bool full = capacity == 0;
@@ -375,6 +429,9 @@ enum atl_code atl_process_start(struct atl_loop *loop, const struct atl_process_
         ends[i]->process = process;
         ends[i]->fd = -1;
     }
+    process->output.consume = options->on_output;
+    process->errors.consume = options->on_errors;
+    process->cancel = options->cancel;
     int failed = launch_child(options, process);
     if (failed != 0) {
         destroy_process(process);
@@ -398,6 +455,8 @@ enum atl_code atl_process_start(struct atl_loop *loop, const struct atl_process_
         process->errors.watch = atl_loop_fd(loop, process->errors.fd, ATL_READ, on_output, &process->errors);
     if (options->timeout > 0)
         process->timer = atl_loop_timer(loop, options->timeout, 0, on_timeout, process);
+    if (options->cancel != NULL)
+        process->cancel_timer = atl_loop_timer(loop, 0, CANCEL_PERIOD, on_cancel_check, process);
     if (ret_process != NULL)
         *ret_process = process;
     return ATL_OK;
@@ -424,13 +483,29 @@ void atl_process_detach(struct atl_process **process)
 
 /* --- waiting --- */
 
+enum atl_code atl_process_wait(const struct atl_process_options *options, atl_process_fn *fn, void *user,
+                               struct atl_error *err)
+{
+    bool done = false;
+    struct atl_process *process = NULL;
+    struct atl_loop *loop = atl_loop_try_new();
+    if (loop == NULL)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot start '%s': %s", options->argv[0], strerror(errno));
+    enum atl_code code = atl_process_start(loop, options, fn, user, &process, err);
+    if (code == ATL_OK) {
+        process->done = &done;
+        (void)atl_loop_wait(loop, &done, ATL_NO_TIMEOUT);
+    }
+    atl_loop_free(loop);
+    return code;
+}
+
 struct wait_op {
     struct atl_buf *output;
     struct atl_buf *errors;
     const char *program;
     struct atl_error *err;
     enum atl_code code;
-    bool done;
 };
 
 /* Returns the last non-empty line, which usually holds the error message. */
@@ -449,13 +524,14 @@ static void on_wait_end(const struct atl_process_end *end, void *user)
 {
     struct wait_op *op = user;
     char reason[408];
-    op->done = true;
     if (op->output != NULL)
         atl_buf_add(op->output, end->output, end->output_size);
     if (op->errors != NULL)
         atl_buf_add(op->errors, end->errors, end->errors_size);
     last_line(end->errors, reason, sizeof reason);
-    if (end->timed_out)
+    if (end->cancelled)
+        op->code = atl_fail(op->err, ATL_E_CANCELLED, NULL, "%s was stopped", op->program);
+    else if (end->timed_out)
         op->code = atl_fail(op->err, ATL_E_DEADLINE, NULL, "%s did not finish in time", op->program);
     else if (end->signal != 0)
         op->code = atl_fail(op->err, ATL_E_STATE, NULL, "%s was terminated by signal %d (%s)", op->program,
@@ -468,11 +544,8 @@ static void on_wait_end(const struct atl_process_end *end, void *user)
 enum atl_code atl_process_run(const struct atl_process_options *options, struct atl_buf *output,
                               struct atl_buf *errors, struct atl_error *err)
 {
-    struct atl_loop *loop = atl_loop_new();
+    atl_assert(options->on_output == NULL && options->on_errors == NULL);
     struct wait_op op = {.output = output, .errors = errors, .program = options->argv[0], .err = err};
-    enum atl_code code = atl_process_start(loop, options, on_wait_end, &op, NULL, err);
-    if (code == ATL_OK)
-        (void)atl_loop_wait(loop, &op.done, ATL_NO_TIMEOUT);
-    atl_loop_free(loop);
+    enum atl_code code = atl_process_wait(options, on_wait_end, &op, err);
     return code != ATL_OK ? code : op.code;
 }

@@ -8,6 +8,7 @@
 #ifndef ATL_IO_PROCESS_H
 #define ATL_IO_PROCESS_H
 
+#include <stdatomic.h>
 #include <sys/types.h>
 
 #include "io/loop.h"
@@ -21,6 +22,7 @@ struct atl_process_end {
     int exit_status;    /* 0..255, or -1 when a signal ended it */
     int signal;         /* that signal, or 0 */
     bool timed_out;     /* killed because of the timeout */
+    bool cancelled;     /* killed because of `cancel`, or because a consumer returned false */
     bool truncated;     /* it wrote more than `capture` */
     const char *output; /* stdout, terminated; for the callback only */
     size_t output_size;
@@ -30,10 +32,13 @@ struct atl_process_end {
 
 typedef void atl_process_fn(const struct atl_process_end *end, void *user);
 
+/* Gets output as it arrives. Returns false to kill the process. */
+typedef bool atl_process_data_fn(const uint8_t *bytes, size_t size, void *user);
+
 struct atl_process_options {
     /* NULL-terminated; argv[0] is a path, or a name looked up in the system's folders. */
     const char *const *argv;
-    /* Added to PATH and LC_ALL=C.UTF-8; NULL-terminated, or NULL. Ours is not inherited. */
+    /* Adds to or replaces PATH and LC_ALL=C.UTF-8; NULL-terminated, or NULL. Ours is not inherited. */
     const char *const *env;
     const char *dir;   /* working folder; NULL: / */
     const char *input; /* written to stdin, copied; NULL: /dev/null */
@@ -44,7 +49,12 @@ struct atl_process_options {
     int stdin_fd;  /* >0: the child's stdin; 0: see `input` */
     int stdout_fd; /* >0: the child's stdout; 0: see `capture` */
     int stderr_fd;
-    atl_ns timeout; /* then the group gets SIGTERM and two seconds later SIGKILL; 0: none */
+    atl_ns timeout;            /* then the group gets SIGTERM and two seconds later SIGKILL; 0: none */
+    const atomic_bool *cancel; /* checked every 50 ms; then the group gets SIGKILL; may be NULL */
+    atl_process_data_fn
+        *on_output; /* gets stdout instead of `capture`, with the `user` of the end callback */
+    atl_process_data_fn *on_errors; /* the same for stderr */
+    bool merges_errors;             /* stderr goes where stdout goes */
 };
 
 /*
@@ -67,9 +77,14 @@ void atl_process_free(struct atl_process *process);
 /* Frees the object without a callback and lets the process continue. Accepts NULL. */
 void atl_process_detach(struct atl_process **process);
 
+/* Like atl_process_start(), but blocks until fn has been called. For workers, threads and tools. */
+ATL_MUST_CHECK enum atl_code atl_process_wait(const struct atl_process_options *options, atl_process_fn *fn,
+                                              void *user, struct atl_error *err);
+
 /*
  * For workers and tools: runs the process and waits. Appends its output to the buffers, which may be NULL.
- * Errors: as above; ATL_E_DEADLINE; ATL_E_STATE it failed (the text includes the last line of its stderr).
+ * Errors: as above; ATL_E_DEADLINE; ATL_E_CANCELLED; ATL_E_STATE it failed (the text includes the last line
+ * of its stderr).
  */
 struct atl_buf;
 ATL_MUST_CHECK enum atl_code atl_process_run(const struct atl_process_options *options,

@@ -8,7 +8,6 @@
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "io/thread.h"
 #include "member/member_internal.h"
 
 enum { POLL_MS = 500, RETRY_MS = 200, NODE_KEYS_MAX = 128, STOP_WAIT_S = 2 };
@@ -304,7 +304,7 @@ struct member_thread *atl_member_thread_start(int wake_fd)
     atl_assert(self->stop_fd >= 0);
     int rc = pthread_mutex_init(&self->mutex, NULL);
     atl_assert(rc == 0);
-    rc = pthread_create(&self->thread, NULL, thread_main, self);
+    rc = atl_thread_start(&self->thread, thread_main, self);
     atl_assert(rc == 0);
     return self;
 }

@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -11,6 +9,7 @@
 #include <unistd.h>
 
 #include "io/loop.h"
+#include "io/thread.h"
 #include "stream/internal.h"
 
 enum { BUFFER_SIZE = 1 << 18 };
@@ -274,8 +273,6 @@ static void fail_start(struct atl_stream_relay *relay, int error)
 static struct atl_stream_relay *start_relay(struct atl_stream_relay *relay, const char *channel,
                                             atl_ns deadline, int *fd)
 {
-    sigset_t all;
-    sigset_t before;
     relay->deadline = deadline;
     relay->fd = ATL_STEAL_FD(*fd);
     relay->stop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -285,11 +282,7 @@ static struct atl_stream_relay *start_relay(struct atl_stream_relay *relay, cons
         fail_start(relay, errno);
         return relay;
     }
-    (void)sigfillset(&all); /* signals are for the loop's thread */
-    int blocked = pthread_sigmask(SIG_SETMASK, &all, &before);
-    atl_assert(blocked == 0);
-    int error = pthread_create(&relay->thread, NULL, run_relay, relay);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL); /* restores the mask */
+    int error = atl_thread_start(&relay->thread, run_relay, relay);
     relay->has_thread = error == 0;
     if (!relay->has_thread)
         fail_start(relay, error);

@@ -13,6 +13,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "task/spool.h"
+#include "task/wait.h"
 
 enum { LOCK_FD = 3, STOP_SECONDS = 10, SPEC_MAX = ATL_BUS_MESSAGE_MAX };
 #define PROGRESS_EVERY   (200 * ATL_MS)
@@ -41,7 +42,7 @@ struct atl_task {
     void (*free_directory)(struct atl_directory **);
 };
 
-static volatile sig_atomic_t stop_requested; /* global, because the SIGTERM handler sets it */
+static atomic_bool stop_requested; /* global, because the SIGTERM handler sets it */
 
 const char *atl_task_upid(const struct atl_task *task)
 {
@@ -68,10 +69,28 @@ const char *atl_task_state_dir(const struct atl_task *task)
     return task->state_dir;
 }
 
-bool atl_task_stopped(const struct atl_task *task)
+const atomic_bool *atl_task_cancel(const struct atl_task *task)
 {
     (void)task;
-    return stop_requested != 0;
+    return &stop_requested;
+}
+
+bool atl_task_stopped(const struct atl_task *task)
+{
+    return atomic_load(atl_task_cancel(task));
+}
+
+struct atl_wait atl_task_wait(const struct atl_task *task, atl_ns timeout, atl_ns period)
+{
+    struct atl_wait wait = atl_wait_begin(timeout, period);
+    wait.cancel = atl_task_cancel(task);
+    return wait;
+}
+
+void atl_task_pause(const struct atl_task *task, atl_ns period)
+{
+    struct atl_wait wait = atl_task_wait(task, ATL_NO_TIMEOUT, period);
+    (void)atl_wait_pause(&wait);
 }
 
 /* --- log and progress --- */
@@ -271,7 +290,7 @@ static void on_term(int signal)
     (void)signal;
     if (!stop_requested)
         (void)alarm(STOP_SECONDS); /* SIGALRM terminates a worker that ignores the flag */
-    stop_requested = 1;
+    stop_requested = true;
 }
 
 static void set_signals(void)

@@ -157,6 +157,34 @@ static void freeing_a_process_kills_it(void **state)
     atl_loop_free(loop);
 }
 
+static bool take_first_line(const uint8_t *bytes, size_t size, void *user)
+{
+    (void)user;
+    assert_true(size >= 2);
+    assert_memory_equal(bytes, "C\n", 2);
+    return false;
+}
+
+static void a_consumer_gets_merged_output_and_can_kill_the_child(void **state)
+{
+    (void)state;
+    struct seen seen;
+    const char *const env[] = {"LC_ALL=C", NULL};
+    run_shell(&seen, "echo $LC_ALL >&2; sleep 600",
+              (struct atl_process_options){.env = env, .on_output = take_first_line, .merges_errors = true});
+    assert_true(seen.end.cancelled);
+    assert_int_equal(seen.end.signal, SIGKILL);
+}
+
+static void a_cancellation_kills_the_child(void **state)
+{
+    (void)state;
+    const atomic_bool cancel = true;
+    const char *const argv[] = {"sleep", "600", NULL};
+    const struct atl_process_options options = {.argv = argv, .cancel = &cancel};
+    assert_int_equal(atl_process_run(&options, NULL, NULL, NULL), ATL_E_CANCELLED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +196,8 @@ int main(void)
         cmocka_unit_test(the_error_names_a_missing_program),
         cmocka_unit_test(running_gives_the_last_line_of_the_errors),
         cmocka_unit_test(freeing_a_process_kills_it),
+        cmocka_unit_test(a_consumer_gets_merged_output_and_can_kill_the_child),
+        cmocka_unit_test(a_cancellation_kills_the_child),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

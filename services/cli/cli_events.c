@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "io/wait.h"
 
 struct follow_op {
     const struct cli_args *args;
@@ -127,6 +128,6 @@ enum atl_code cli_events_follow(struct cli_args *args, struct cli_transport *tra
         if (code != ATL_OK && !has_failed)
             (void)fprintf(stderr, "atoll: %s; trying again\n", err->text);
         if (code != ATL_OK || op.is_busy)
-            (void)sleep(1);
+            (void)atl_wait_sleep(ATL_SECOND, NULL);
     }
 }

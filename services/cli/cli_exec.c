@@ -2,11 +2,11 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "io/loop.h"
+#include "io/wait.h"
 
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
 
@@ -44,9 +44,9 @@ static enum atl_code wait_for_result(const struct cli_args *args, const struct c
 {
     const struct atl_param params[] = {
         {"node", value_of(args, "node")}, {"vmid", value_of(args, "vmid")}, {"pid", pid}};
-    const atl_ns deadline = atl_clock_monotonic() + args->exec.timeout_s * ATL_SECOND;
-    for (long pause_ms = PAUSE_MIN_MS;;
-         pause_ms = 2 * pause_ms < PAUSE_MAX_MS ? 2 * pause_ms : PAUSE_MAX_MS) {
+    struct atl_wait wait = atl_wait_begin(
+        args->exec.timeout_s > 0 ? args->exec.timeout_s * ATL_SECOND : ATL_NO_TIMEOUT, PAUSE_MIN_MS * ATL_MS);
+    for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         struct atl_errors errors = {0};
         struct atl_error cause = {0};
@@ -61,11 +61,11 @@ static enum atl_code wait_for_result(const struct cli_args *args, const struct c
             return ATL_OK;
         }
         (void)json_object_put(status);
-        if (args->exec.timeout_s > 0 && atl_clock_monotonic() >= deadline) {
+        if (!atl_wait_pause(&wait)) {
             cli_warn("timeout reached; the program still runs. Read its result with 'qm guest exec-status'");
             return ATL_OK;
         }
-        (void)nanosleep(&(const struct timespec){.tv_nsec = pause_ms * ATL_MS}, NULL);
+        wait.period = 2 * wait.period < PAUSE_MAX_MS * ATL_MS ? 2 * wait.period : PAUSE_MAX_MS * ATL_MS;
     }
 }
 

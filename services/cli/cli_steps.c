@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "atoll/task/v1/task.atl.h"
+#include "io/wait.h"
 
 enum atl_code cli_open(struct cli_args *args, struct cli_transport *ret_transport, struct atl_error *err)
 {
@@ -108,8 +108,7 @@ static enum atl_code wait_for_task(const struct cli_transport *transport, const 
         }
         /* The pause grows with the task's age, so it adds only a few percent to any task. */
         atl_ns pause = 2 * ATL_MS + (atl_clock_monotonic() - began) / 20;
-        struct timespec wait = {.tv_nsec = pause < 500 * ATL_MS ? pause : 500 * ATL_MS};
-        (void)nanosleep(&wait, NULL);
+        (void)atl_wait_sleep(pause < 500 * ATL_MS ? pause : 500 * ATL_MS, NULL);
     }
 }
 

@@ -3,11 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "io/thread.h"
 #include "run.h"
 
 struct storage_archive {
@@ -45,7 +45,7 @@ static void *run_tar(void *user)
 static enum atl_code start_thread(struct storage_archive *archive, struct storage_archive **ret_archive,
                                   int *ret_fd, struct atl_error *err)
 {
-    int error = pthread_create(&archive->thread, NULL, run_tar, archive);
+    int error = atl_thread_start(&archive->thread, run_tar, archive);
     if (error != 0) {
         (void)close(archive->tar_fd);
         (void)close(archive->caller_fd);

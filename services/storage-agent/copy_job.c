@@ -167,13 +167,13 @@ void storage_rpc_stop_imports(struct atl_request *request, const ProtobufCMessag
 
 /* --- start and completion --- */
 
-static void run_copy(struct storage_pool_job *pool_job)
+static void run_copy(struct atl_pool_job *pool_job)
 {
     struct storage_copy *copy = (struct storage_copy *)pool_job;
     copy->act(copy);
 }
 
-static void on_copy_done(struct storage_pool_job *pool_job)
+static void on_copy_done(struct atl_pool_job *pool_job)
 {
     struct storage_copy *copy = (struct storage_copy *)pool_job;
     struct storage_agent *agent = copy->copies->agent;
@@ -248,14 +248,14 @@ struct storage_copy *storage_copy_new(struct storage_agent *agent, const char *s
     return copy;
 }
 
-enum atl_code storage_copy_start(struct storage_copy *copy, struct storage_pool *pool,
+enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
                                  void (*act)(struct storage_copy *copy), struct atl_error *err)
 {
     copy->polled_at = atl_loop_now(copy->copies->agent->loop);
     copy->act = act;
     copy->pool_job.run = run_copy;
     copy->pool_job.done = on_copy_done;
-    return storage_pool_add(pool, &copy->pool_job, err);
+    return atl_pool_add(pool, &copy->pool_job, err);
 }
 
 enum atl_code storage_copy_read_source(struct storage_copy *copy, const char *name, struct atl_error *err)

@@ -13,7 +13,7 @@
 enum storage_copy_state { STORAGE_COPY_RUNNING, STORAGE_COPY_DONE, STORAGE_COPY_FAILED };
 
 struct storage_copy {
-    struct storage_pool_job pool_job; /* must be the first member */
+    struct atl_pool_job pool_job; /* must be the first member */
     struct storage_copy *next;
     struct storage_copies *copies;
     char id[33];
@@ -50,7 +50,7 @@ struct storage_copy *storage_copy_new(struct storage_agent *agent, const char *s
 /* Discards the partial volume and frees the job. */
 void storage_copy_abandon(struct storage_copy *copy);
 /* Submits the job to the pool. Errors: ATL_E_UNAVAILABLE the queue is full; the caller still owns the job. */
-ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struct storage_pool *pool,
+ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
                                                 void (*act)(struct storage_copy *copy),
                                                 struct atl_error *err);
 /* Counts the running transfers to and from other nodes. */

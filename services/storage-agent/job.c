@@ -79,13 +79,13 @@ void storage_job_end(struct storage_job *job)
     storage_job_free(job);
 }
 
-static void run_job(struct storage_pool_job *pool_job)
+static void run_job(struct atl_pool_job *pool_job)
 {
     struct storage_job *job = (struct storage_job *)pool_job;
     job->act(job);
 }
 
-static void on_job_done(struct storage_pool_job *pool_job)
+static void on_job_done(struct atl_pool_job *pool_job)
 {
     struct storage_job *job = (struct storage_job *)pool_job;
     if (pool_job->dropped)
@@ -106,8 +106,7 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
     bool is_slow = job->is_slow || (job->driver != NULL && job->driver->is_backup_server);
     if (is_slow || job->driver == NULL) /* a job without a driver may visit all storages */
         storage_read_secrets(job->agent, &job->config, &job->arena);
-    if (storage_pool_add(is_slow ? job->agent->backup_pool : job->agent->pool, &job->pool_job, &err) ==
-        ATL_OK)
+    if (atl_pool_add(is_slow ? job->agent->backup_pool : job->agent->pool, &job->pool_job, &err) == ATL_OK)
         return; /* the pool now owns the job */
     job->code = err.code;
     job->err = err;

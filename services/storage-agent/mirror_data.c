@@ -10,9 +10,10 @@
 #include "core/volume_chunk.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "io/wait.h"
 #include "mirror.h"
 
-enum { BLOCK_BYTES = 1 << 20, PACE_US = 10000 };
+enum { BLOCK_BYTES = 1 << 20 };
 
 struct data_op {
     struct storage_mirror *mirror;
@@ -48,13 +49,11 @@ static enum atl_code advance(struct storage_mirror *mirror, uint64_t bytes, stru
     if (mirror->progress != NULL && mirror->done_bytes < mirror->total_bytes)
         atomic_store(mirror->progress,
                      (unsigned int)(10000.0 * (double)mirror->done_bytes / (double)mirror->total_bytes));
-    while (mirror->cancel == NULL || !atomic_load(mirror->cancel)) {
-        if (storage_volume_chunk_delay(mirror->done_bytes, mirror->limit_bytes_s,
-                                       atl_clock_monotonic() - mirror->started_at) <= 0)
-            return ATL_OK;
-        (void)usleep(PACE_US);
-    }
-    return atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
+    atl_ns delay = storage_volume_chunk_delay(mirror->done_bytes, mirror->limit_bytes_s,
+                                              atl_clock_monotonic() - mirror->started_at);
+    return atl_wait_sleep(delay, mirror->cancel)
+               ? ATL_OK
+               : atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
 }
 
 static bool block_differs(const struct data_op *op, off_t at, size_t size)

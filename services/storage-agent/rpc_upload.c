@@ -45,7 +45,7 @@ enum stream_state {
 };
 
 struct stream {
-    struct storage_pool_job pool_job; /* must be the first member */
+    struct atl_pool_job pool_job; /* must be the first member */
     struct stream *next;
     struct storage_uploads *uploads;
     enum stream_state state;
@@ -187,7 +187,7 @@ static void stream_refuse(struct stream *stream, const char *why)
 /* --- bytes --- */
 
 /* Runs in a pool thread. Reads a bounded amount, so that a fast client cannot occupy the thread for long. */
-static void receive_data(struct storage_pool_job *pool_job)
+static void receive_data(struct atl_pool_job *pool_job)
 {
     static _Thread_local uint8_t bytes[CHUNK];
     struct stream *stream = (struct stream *)pool_job;
@@ -218,7 +218,7 @@ static void receive_data(struct storage_pool_job *pool_job)
     }
 }
 
-static void on_data_received(struct storage_pool_job *pool_job)
+static void on_data_received(struct atl_pool_job *pool_job)
 {
     struct stream *stream = (struct stream *)pool_job;
     stream->busy = false;
@@ -263,7 +263,7 @@ static void on_stream_readable(void *user, unsigned int events)
     stream->pool_job.done = on_data_received;
     struct atl_error err = {0};
     stream->busy = true;
-    if (storage_pool_add(stream->uploads->agent->pool, &stream->pool_job, &err) != ATL_OK) {
+    if (atl_pool_add(stream->uploads->agent->pool, &stream->pool_job, &err) != ATL_OK) {
         stream->busy = false;
         stream_refuse(stream, err.text);
     }

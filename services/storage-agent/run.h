@@ -1,4 +1,4 @@
-/* Runs helper programs: fixed argument lists, descriptors instead of paths, bounded output and time. */
+/* Runs image tools through io/process.h, and reads their progress and errors. */
 #ifndef STORAGE_RUN_H
 #define STORAGE_RUN_H
 
@@ -15,12 +15,12 @@ struct storage_filter {
 };
 
 struct storage_run {
-    const char *const *argv;   /* absolute or found in /usr/sbin:/usr/bin:/sbin:/bin; NULL-terminated */
-    const int *fds;            /* become descriptors 3, 4 ... of the child: name them as /proc/self/fd/3 */
-    unsigned int fd_count;     /* at most 4 */
-    atl_ns timeout;            /* 0: none */
-    const atomic_bool *cancel; /* polled every 50 ms; may be NULL */
-    atomic_uint *progress;     /* set to 1234 when the child prints "(12.34/100%)"; may be NULL */
+    const char *const *argv; /* see atl_process_options */
+    const int *fds;          /* become descriptors 3, 4 ... of the child: name them as /proc/self/fd/3 */
+    unsigned int fd_count;
+    atl_ns timeout;                      /* 0: none */
+    const atomic_bool *cancel;           /* polled every 50 ms; may be NULL */
+    atomic_uint *progress;               /* set to 1234 when the child prints "(12.34/100%)"; may be NULL */
     const struct storage_filter *filter; /* may be NULL */
     int good_status;                     /* an exit status other than 0 that also means success */
 };

@@ -9,9 +9,10 @@
 #include "core/volume_chunk.h"
 #include "drivers/driver.h"
 #include "io/loop.h"
+#include "io/wait.h"
 #include "run.h"
 
-enum { HOLE_BYTES = 4096, PACE_US = 10000 };
+enum { HOLE_BYTES = 4096 };
 
 static enum atl_code read_sector(int fd, uint64_t offset, uint8_t ret_sector[STORAGE_SECTOR],
                                  struct atl_error *err)
@@ -84,10 +85,9 @@ static enum atl_code write_unpacked(const uint8_t *bytes, size_t size, void *use
             return code;
         sink->length += part;
     }
-    while (!atomic_load(sink->unpack->cancel) &&
-           storage_volume_chunk_delay(sink->written, sink->unpack->limit_bytes_s,
-                                      atl_clock_monotonic() - sink->started_at) > 0)
-        (void)usleep(PACE_US);
+    atl_ns delay = storage_volume_chunk_delay(sink->written, sink->unpack->limit_bytes_s,
+                                              atl_clock_monotonic() - sink->started_at);
+    (void)atl_wait_sleep(delay, sink->unpack->cancel); /* storage_run() notices a cancellation */
     return ATL_OK;
 }
 

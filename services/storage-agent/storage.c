@@ -69,6 +69,13 @@ const char *storage_address(const struct storage_agent *agent)
     return node != NULL ? node->address : "127.0.0.1";
 }
 
+static struct atl_pool *open_pool(const struct storage_agent *agent, unsigned int threads,
+                                  unsigned int queue_max)
+{
+    return atl_pool_new(
+        &(const struct atl_pool_options){.loop = agent->loop, .threads = threads, .queue_max = queue_max});
+}
+
 static enum atl_code open_modules(struct storage_agent *agent, struct atl_error *err)
 {
     struct atl_program *program = agent->program;
@@ -88,12 +95,12 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){
         .bus = agent->bus, .tree_cache = agent->tree_cache, .directory = program->directory, .dir = dir});
-    agent->pool = storage_pool_new(agent->loop, THREADS, QUEUE_MAX);
-    agent->copy_pool = storage_pool_new(agent->loop, COPY_THREADS, COPY_QUEUE_MAX);
-    agent->move_pool = storage_pool_new(agent->loop, MOVE_THREADS, MOVE_THREADS);
-    agent->clone_pool = storage_pool_new(agent->loop, CLONE_THREADS, QUEUE_MAX);
-    agent->snapshot_pool = storage_pool_new(agent->loop, SNAPSHOT_THREADS, QUEUE_MAX);
-    agent->backup_pool = storage_pool_new(agent->loop, THREADS, QUEUE_MAX);
+    agent->pool = open_pool(agent, THREADS, QUEUE_MAX);
+    agent->copy_pool = open_pool(agent, COPY_THREADS, COPY_QUEUE_MAX);
+    agent->move_pool = open_pool(agent, MOVE_THREADS, MOVE_THREADS);
+    agent->clone_pool = open_pool(agent, CLONE_THREADS, QUEUE_MAX);
+    agent->snapshot_pool = open_pool(agent, SNAPSHOT_THREADS, QUEUE_MAX);
+    agent->backup_pool = open_pool(agent, THREADS, QUEUE_MAX);
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
@@ -131,13 +138,13 @@ void storage_stop(void *self)
     /*
      * Stop the threads first, because they use the data freed below. Their requests end when the bus closes.
      */
-    storage_pool_free(&agent->pool);
-    storage_pool_free(&agent->backup_pool);
+    (void)atl_pool_free(&agent->pool);
+    (void)atl_pool_free(&agent->backup_pool);
     storage_copies_stop(agent->copies);
-    storage_pool_free(&agent->copy_pool);
-    storage_pool_free(&agent->move_pool);
-    storage_pool_free(&agent->clone_pool);
-    storage_pool_free(&agent->snapshot_pool);
+    (void)atl_pool_free(&agent->copy_pool);
+    (void)atl_pool_free(&agent->move_pool);
+    (void)atl_pool_free(&agent->clone_pool);
+    (void)atl_pool_free(&agent->snapshot_pool);
     storage_uploads_free(&agent->uploads);
     storage_copies_free(&agent->copies);
     storage_pusher_free(&agent->pusher);

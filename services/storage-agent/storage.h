@@ -9,7 +9,7 @@
 
 #include "core/uses.h"
 #include "drivers/driver.h"
-#include "pool.h"
+#include "io/pool.h"
 #include "service/cluster.h"
 #include "service/service.h"
 #include "task/task.h"
@@ -30,12 +30,12 @@ struct storage_agent {
     struct atl_authorizer *authorizer;
     struct atl_cluster *cluster;
     struct atl_tasks *tasks;
-    struct storage_pool *pool;          /* for requests */
-    struct storage_pool *copy_pool;     /* for imports, which take long */
-    struct storage_pool *move_pool;     /* for volumes to and from other nodes */
-    struct storage_pool *clone_pool;    /* for copies of volumes, drafts and rollbacks */
-    struct storage_pool *snapshot_pool; /* for snapshots while a guest stands still */
-    struct storage_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
+    struct atl_pool *pool;          /* for requests */
+    struct atl_pool *copy_pool;     /* for imports, which take long */
+    struct atl_pool *move_pool;     /* for volumes to and from other nodes */
+    struct atl_pool *clone_pool;    /* for copies of volumes, drafts and rollbacks */
+    struct atl_pool *snapshot_pool; /* for snapshots while a guest stands still */
+    struct atl_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
     struct storage_uploads *uploads;
     struct storage_copies *copies;
     struct storage_pusher *pusher;
@@ -45,7 +45,7 @@ struct storage_agent {
 };
 
 struct storage_job {
-    struct storage_pool_job pool_job; /* must be the first member */
+    struct atl_pool_job pool_job; /* must be the first member */
     struct storage_agent *agent;
     struct atl_arena arena;
     struct atl_request *request;   /* NULL for an internal job */

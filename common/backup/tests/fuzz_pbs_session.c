@@ -88,7 +88,7 @@ ssize_t read_bytes(struct atl_pbs_connection *connection, void *bytes, size_t si
 bool wait_for_bytes(const struct atl_pbs_connection *connection, int wake_fd, atl_ns deadline)
 {
     (void)connection;
-    if (deadline - atl_pbs_now() < SILENCE_MS / 2 * ATL_MS)
+    if (deadline - atl_clock_monotonic() < SILENCE_MS / 2 * ATL_MS)
         return wake_fd >= 0 && poll(&(struct pollfd){wake_fd, POLLIN, 0}, 1, -1) > 0;
     arrived_size = measure_next_frames();
     return arrived_size > 0;

@@ -6,6 +6,7 @@
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/store/v1/store.atl.h"
 #include "io/log.h"
+#include "io/scheduler.h"
 #include "io/zone.h"
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
@@ -18,7 +19,7 @@ enum { PERIOD_SECONDS = 10, TIMEOUT_DEFAULT_SECONDS = 300 };
 struct backup_scheduler {
     struct backup_jobs *jobs;
     struct backup_agent *agent;
-    struct atl_timer *timer;
+    struct atl_scheduler *passes;
     struct atl_call *call;         /* the one transaction in flight */
     struct atl_arena arena;        /* holds the mail */
     Atoll__Backup__V1__Mail *mail; /* sent once the transaction has succeeded, so only one node sends it */
@@ -164,14 +165,6 @@ static void advance(struct backup_scheduler *scheduler, struct backup_schedule *
                      "the node was down, or the previous run had not ended");
 }
 
-static void on_timer(void *user);
-
-static void set_timer(struct backup_scheduler *scheduler, atl_ns delay)
-{
-    atl_timer_free(scheduler->timer);
-    scheduler->timer = atl_loop_timer(scheduler->agent->loop, delay, 0, on_timer, scheduler);
-}
-
 static void on_stored(const struct atl_reply *reply, void *user)
 {
     struct backup_scheduler *scheduler = user;
@@ -182,9 +175,9 @@ static void on_stored(const struct atl_reply *reply, void *user)
                            NULL);
     if (reply->code != ATL_OK && reply->code != ATL_E_CONFLICT)
         atl_log(ATL_WARNING, "task-failed", "cannot record the state of a job: %s", reply->error.text);
-    set_timer(scheduler, reply->code == ATL_OK || reply->code == ATL_E_CONFLICT
-                             ? 5 * WAKE_DELAY
-                             : PERIOD_SECONDS * ATL_SECOND);
+    atl_scheduler_wake(scheduler->passes, reply->code == ATL_OK || reply->code == ATL_E_CONFLICT
+                                              ? 5 * WAKE_DELAY
+                                              : PERIOD_SECONDS * ATL_SECOND);
 }
 
 static void send_txn(struct backup_scheduler *scheduler, const struct atl_txn *txn)
@@ -227,7 +220,7 @@ static void remove_orphan(struct backup_scheduler *scheduler, const struct backu
     send_txn(scheduler, &txn);
 }
 
-/* Returns the seconds until the job needs attention. */
+/* Returns the time of the job's next run, or 0. */
 static int64_t visit_job(struct backup_scheduler *scheduler, const struct atl_section *section)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -240,37 +233,35 @@ static int64_t visit_job(struct backup_scheduler *scheduler, const struct atl_se
         backup_scheduler_store(scheduler->agent, &schedule, &txn);
         send_txn(scheduler, &txn);
     }
-    int64_t next = backup_job_next_run(schedule.job, schedule.now, schedule.zone);
-    return next != 0 ? next - schedule.now : PERIOD_SECONDS;
+    return backup_job_next_run(schedule.job, schedule.now, schedule.zone);
 }
 
-static void on_timer(void *user)
+static int64_t visit_jobs(int64_t now, void *user)
 {
     struct backup_scheduler *scheduler = user;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_jobs_file file = {0};
-    int64_t delay = PERIOD_SECONDS;
-    scheduler->timer = NULL;
+    int64_t first = now + PERIOD_SECONDS;
     if (scheduler->call != NULL)
-        return;
+        return 0;
     scheduler->mail = NULL;
     atl_arena_done(&scheduler->arena);
-    if (!atl_tree_cache_frozen(scheduler->agent->tree_cache) &&
-        backup_jobs_read(scheduler->agent, &arena, &file, NULL) == ATL_OK) {
-        for (size_t i = 0; i < file.count && scheduler->call == NULL; i++) {
-            const struct atl_section *section = &file.sections[scheduler->first++ % file.count];
-            int64_t seconds = is_scheduled(&file, section) ? visit_job(scheduler, section) : delay;
-            delay = seconds < delay ? seconds : delay;
-        }
-        if (scheduler->call == NULL)
-            remove_orphan(scheduler, &file);
+    if (atl_tree_cache_frozen(scheduler->agent->tree_cache) ||
+        backup_jobs_read(scheduler->agent, &arena, &file, NULL) != ATL_OK)
+        return 0;
+    for (size_t i = 0; i < file.count && scheduler->call == NULL; i++) {
+        const struct atl_section *section = &file.sections[scheduler->first++ % file.count];
+        int64_t next = is_scheduled(&file, section) ? visit_job(scheduler, section) : 0;
+        first = next != 0 && next < first ? next : first;
     }
-    set_timer(scheduler, delay * ATL_SECOND);
+    if (scheduler->call == NULL)
+        remove_orphan(scheduler, &file);
+    return first;
 }
 
 void backup_scheduler_wake(struct backup_scheduler *scheduler)
 {
-    set_timer(scheduler, WAKE_DELAY);
+    atl_scheduler_wake(scheduler->passes, WAKE_DELAY);
 }
 
 static void on_file_changed(const char *path, const struct atl_file *file, void *user)
@@ -285,9 +276,9 @@ struct backup_scheduler *backup_scheduler_new(struct backup_jobs *jobs)
     struct backup_scheduler *scheduler = atl_new0(struct backup_scheduler);
     scheduler->jobs = jobs;
     scheduler->agent = jobs->agent;
+    scheduler->passes = atl_scheduler_new(jobs->agent->loop, PERIOD_SECONDS, visit_jobs, scheduler);
     atl_tree_cache_on_change(jobs->agent->tree_cache, BACKUP_JOBS_FILE, on_file_changed, scheduler);
     atl_tree_cache_on_change(jobs->agent->tree_cache, ATL_JOB_STATE_FOLDER, on_file_changed, scheduler);
-    set_timer(scheduler, PERIOD_SECONDS * ATL_SECOND);
     return scheduler;
 }
 
@@ -295,7 +286,7 @@ void backup_scheduler_free(struct backup_scheduler *scheduler)
 {
     if (scheduler->call != NULL)
         atl_call_cancel(scheduler->call);
-    atl_timer_free(scheduler->timer);
+    atl_scheduler_free(&scheduler->passes);
     atl_arena_done(&scheduler->arena);
     free(scheduler);
 }

@@ -53,11 +53,10 @@ void backup_replication_forget(struct backup_replication_view *view, const struc
 
 struct backup_replication {
     struct backup_agent *agent;
-    struct atl_timer *timer;
+    struct atl_scheduler *scheduler;
+    struct atl_timer *poll_timer;        /* exists while a run is active */
     struct backup_replication_run *runs; /* jobs that run, or wait for a run outside their schedule */
-    bool has_changed;                    /* the plan is outdated */
     bool is_writing;                     /* a transaction that repairs the jobs is in flight */
-    int64_t due_at;                      /* the plan is outdated from this time on */
 };
 
 void backup_replication_request_run(struct backup_replication *replication, const char *id);

@@ -5,17 +5,18 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "atoll/replication/v1/replication.msg.h"
 #include "io/log.h"
+#include "io/scheduler.h"
 #include "io/zone.h"
 #include "pure/replica_record.h"
 #include "replication/replication.h"
 
 enum { ACTIVE_MAX = 4, POSTPONE_S = 5, REPLAN_S = 60, LOST_POLLS_MAX = 60 };
 
-static const atl_ns tick_period = 500 * ATL_MS;
+static const atl_ns poll_period = 500 * ATL_MS;
 
 enum phase {
     WAITING,   /* until not_before */
-    RUNNING,   /* the next tick polls compute-agent */
+    RUNNING,   /* the timer polls compute-agent */
     CALLING,   /* a call or a transaction is in flight */
     RECORDING, /* the cache lacks the result */
 };
@@ -70,7 +71,7 @@ void backup_replication_request_run(struct backup_replication *replication, cons
     struct backup_replication_run *run = get_run(replication, id);
     run->is_requested = true;
     run->not_before = 0;
-    replication->has_changed = true;
+    atl_scheduler_wake(replication->scheduler, 0);
 }
 
 bool backup_replication_is_running(const struct backup_replication *replication, const char *id)
@@ -92,7 +93,7 @@ static void postpone_run(struct backup_replication_run *run)
     run->phase = WAITING;
     run->is_requested = run->is_requested || run->was_requested;
     run->not_before = atl_clock_wall_seconds() + POSTPONE_S;
-    run->replication->has_changed = true;
+    atl_scheduler_wake(run->replication->scheduler, poll_period);
 }
 
 static void on_recorded(const struct atl_txn_result *result, void *user)
@@ -244,9 +245,9 @@ static bool find_start(const struct backup_replication *replication,
     return true;
 }
 
-/* Starts the jobs that have waited longest. */
-static void start_due_runs(struct backup_replication *replication, const struct backup_replication_view *view,
-                           int64_t now)
+/* Starts the jobs that have waited longest. Returns the time at which the next is due, or 0. */
+static int64_t start_due_runs(struct backup_replication *replication,
+                              const struct backup_replication_view *view, int64_t now)
 {
     for (size_t started = count_active(replication, 0); started < ACTIVE_MAX; started++) {
         const struct backup_replication_job *first = NULL;
@@ -258,12 +259,11 @@ static void start_due_runs(struct backup_replication *replication, const struct 
                 first_time = time;
             }
         }
-        if (first == NULL || first_time > now) {
-            replication->due_at = first_time < replication->due_at ? first_time : replication->due_at;
-            return;
-        }
+        if (first == NULL || first_time > now)
+            return first != NULL ? first_time : 0;
         start_run(replication, view, first);
     }
+    return 0;
 }
 
 /* --- following the guests --- */
@@ -330,7 +330,7 @@ static void on_repaired(const struct atl_txn_result *result, void *user)
     struct backup_replication *replication = user;
     replication->is_writing = false;
     if (result->code != ATL_OK)
-        replication->due_at = atl_clock_wall_seconds() + POSTPONE_S;
+        atl_scheduler_wake(replication->scheduler, POSTPONE_S * ATL_SECOND);
 }
 
 /* Returns true if the tree needs a change first. */
@@ -349,7 +349,7 @@ static bool repair_tree(struct backup_replication *replication, struct backup_re
     return replication->is_writing;
 }
 
-/* --- the timer --- */
+/* --- the passes --- */
 
 static void drop_idle_runs(struct backup_replication *replication, const struct backup_replication_view *view,
                            int64_t now)
@@ -365,36 +365,40 @@ static void drop_idle_runs(struct backup_replication *replication, const struct 
     }
 }
 
-static void plan_runs(struct backup_replication *replication, int64_t now)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct backup_replication_view view;
-    replication->has_changed = false;
-    replication->due_at = now + REPLAN_S;
-    if (atl_tree_cache_get(replication->agent->tree_cache, BACKUP_REPLICATION_CFG) == NULL ||
-        backup_replication_view_read(replication->agent, &arena, &view, NULL) != ATL_OK ||
-        repair_tree(replication, &view, now))
-        return;
-    drop_idle_runs(replication, &view, now);
-    start_due_runs(replication, &view, now);
-}
-
-static void on_tick(void *user)
+static void poll_runs(void *user)
 {
     struct backup_replication *replication = user;
     const struct atl_tree_cache *cache = replication->agent->tree_cache;
-    int64_t now = atl_clock_wall_seconds();
     for (struct backup_replication_run *run = replication->runs; run != NULL; run = run->next) {
         if (run->phase == RUNNING)
             poll_run(run);
         if (run->phase == RECORDING && atl_revision_reached(atl_tree_cache_revision(cache), run->recorded)) {
             run->phase = WAITING;
-            replication->has_changed = true;
+            atl_scheduler_wake(replication->scheduler, 0);
         }
     }
-    bool is_due = now >= replication->due_at || now < replication->due_at - REPLAN_S;
-    if ((replication->has_changed || is_due) && !replication->is_writing && !atl_tree_cache_frozen(cache))
-        plan_runs(replication, now);
+    if (count_active(replication, 0) == 0)
+        atl_timer_free(ATL_STEAL(replication->poll_timer));
+}
+
+static int64_t plan_runs(int64_t now, void *user)
+{
+    struct backup_replication *replication = user;
+    const struct backup_agent *agent = replication->agent;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct backup_replication_view view;
+    if (replication->is_writing || atl_tree_cache_frozen(agent->tree_cache))
+        return now + 1;
+    if (atl_tree_cache_get(agent->tree_cache, BACKUP_REPLICATION_CFG) == NULL ||
+        backup_replication_view_read(replication->agent, &arena, &view, NULL) != ATL_OK ||
+        repair_tree(replication, &view, now))
+        return 0;
+    drop_idle_runs(replication, &view, now);
+    int64_t next = start_due_runs(replication, &view, now);
+    if (replication->poll_timer == NULL && count_active(replication, 0) > 0)
+        replication->poll_timer =
+            atl_loop_timer(agent->loop, poll_period, poll_period, poll_runs, replication);
+    return next;
 }
 
 static enum atl_code module_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
@@ -402,7 +406,8 @@ static enum atl_code module_open(struct backup_agent *agent, void **ret_self, st
     (void)err;
     struct backup_replication *replication = atl_new0(struct backup_replication);
     replication->agent = agent;
-    replication->timer = atl_loop_timer(agent->loop, tick_period, tick_period, on_tick, replication);
+    replication->scheduler = atl_scheduler_new(agent->loop, REPLAN_S, plan_runs, replication);
+    atl_scheduler_wake(replication->scheduler, poll_period);
     backup_replication_serve(replication);
     *ret_self = replication;
     return ATL_OK;
@@ -413,13 +418,14 @@ static void module_close(void *self)
     struct backup_replication *replication = self;
     while (replication->runs != NULL)
         free_run(&replication->runs);
-    atl_timer_free(replication->timer);
+    atl_timer_free(replication->poll_timer);
+    atl_scheduler_free(&replication->scheduler);
     free(replication);
 }
 
 static void on_tree_changed(void *self)
 {
-    ((struct backup_replication *)self)->has_changed = true;
+    atl_scheduler_wake(((struct backup_replication *)self)->scheduler, poll_period);
 }
 
 const struct backup_module backup_replication_module = {

@@ -14,7 +14,7 @@
 #include "pure/codec.h"
 #include "store/stores.h"
 
-#define TICK (2 * ATL_SECOND)
+enum { PASS_PERIOD_S = 2 };
 
 enum { FILE_BYTES_MAX = 16 << 20 };
 
@@ -43,7 +43,7 @@ Atoll__Datastore__V1__StoresFile *backup_stores_draft(const struct backup_stores
     return copy_file(stores->file, arena);
 }
 
-/* A node without a store has no timer, and wakes up for nothing. */
+/* A node without a store has no scheduler, and wakes up for nothing. */
 static void adopt_file(struct backup_stores *stores, const Atoll__Datastore__V1__StoresFile *file)
 {
     struct atl_arena arena = {0};
@@ -51,9 +51,10 @@ static void adopt_file(struct backup_stores *stores, const Atoll__Datastore__V1_
     atl_arena_done(&stores->arena);
     stores->arena = arena;
     if (stores->file->n_stores == 0)
-        atl_timer_free(ATL_STEAL(stores->timer));
-    else if (stores->timer == NULL)
-        stores->timer = atl_loop_timer(stores->agent->loop, TICK, TICK, backup_schedule_tick, stores);
+        atl_scheduler_free(&stores->scheduler);
+    else if (stores->scheduler == NULL)
+        stores->scheduler =
+            atl_scheduler_new(stores->agent->loop, PASS_PERIOD_S, backup_schedule_pass, stores);
 }
 
 static enum atl_code write_file(const struct backup_stores *stores,
@@ -164,7 +165,7 @@ static enum atl_code store_open(struct backup_agent *agent, void **ret_self, str
 static void store_close(void *self)
 {
     struct backup_stores *stores = self;
-    atl_timer_free(stores->timer);
+    atl_scheduler_free(&stores->scheduler);
     backup_queries_done(stores);
     backup_schedule_done(stores);
     backup_listener_free(stores->listener);

@@ -247,8 +247,9 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
     return started + start_if_due(stores, &job, settings->prune_schedule, false);
 }
 
-void backup_schedule_tick(void *user)
+int64_t backup_schedule_pass(int64_t now, void *user)
 {
+    (void)now;
     struct backup_stores *stores = user;
     size_t started = 0;
     backup_listener_follow(stores);
@@ -263,6 +264,7 @@ void backup_schedule_tick(void *user)
     }
     if (started > 0)
         save_runs(stores);
+    return 0;
 }
 
 void backup_schedule_done(struct backup_stores *stores)

@@ -5,6 +5,7 @@
 #include "backup.h"
 #include "backup/format/key.h"
 #include "core/store/settings.h"
+#include "io/scheduler.h"
 #include "store/state.h"
 
 enum { BACKUP_DEFAULT_PORT = 8007 };
@@ -20,7 +21,7 @@ struct backup_stores {
     Atoll__Datastore__V1__StoresFile *file; /* in the arena; each save replaces it */
     struct atl_error file_error;            /* why the file could not be read; nothing is saved then */
     struct backup_listener *listener;       /* NULL until the node has a store */
-    struct atl_timer *timer;
+    struct atl_scheduler *scheduler;
     struct backup_query *queries;
     struct backup_garbage *garbage;
 };
@@ -63,7 +64,7 @@ void backup_job_reply(struct backup_stores *stores, struct atl_request *request,
                       const Atoll__Datastore__V1__Job *job);
 /* Records the tasks that have ended. This replaces stores->file. */
 void backup_schedule_refresh(struct backup_stores *stores);
-void backup_schedule_tick(void *user);
+atl_scheduler_fn backup_schedule_pass;
 /* Makes a garbage collection of the store due. */
 void backup_schedule_note_garbage(const struct backup_stores *stores, const char *store);
 void backup_schedule_done(struct backup_stores *stores);

@@ -19,6 +19,7 @@
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "move/move.h"
+#include "task/wait.h"
 #include "vm/bitmaps.h"
 #include "vm/json.h"
 
@@ -107,14 +108,12 @@ static enum atl_code find_disk(struct compute_vm_task *worker, struct compute_vm
 enum atl_code compute_vm_export_find(struct compute_vm_task *worker, struct compute_vm_source *source,
                                      struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + ATL_HOUR;
+    struct atl_wait wait = atl_task_wait(worker->task, ATL_HOUR, ATL_SECOND);
     enum atl_code code = find_disk(worker, source, err);
     if (code == ATL_E_CONFLICT)
         atl_task_log(worker->task, "%s: waiting for another job", source->disk->name);
-    while (code == ATL_E_CONFLICT && atl_clock_monotonic() < end && !atl_task_stopped(worker->task)) {
-        compute_vm_sleep(worker, ATL_SECOND);
+    while (code == ATL_E_CONFLICT && atl_wait_pause(&wait))
         code = find_disk(worker, source, err);
-    }
     return code;
 }
 
@@ -247,7 +246,8 @@ enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
 /* This comes before the pause, which would wait for a reply that a dead client has not read. */
 static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_error *err)
 {
-    for (int i = 0; i < REMOVE_TRIES; i++) {
+    struct atl_wait wait = atl_wait_tries(REMOVE_TRIES, 50 * ATL_MS);
+    for (int i = 0; i < 2 || atl_wait_pause(&wait); i++) {
         COMPUTE_JSON_AT_EXIT struct json_object *exports = NULL;
         size_t count = 0;
         enum atl_code code = query(worker, "{\"execute\":\"query-block-exports\"}", &exports, err);
@@ -263,7 +263,6 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
         }
         if (code != ATL_OK || count == 0)
             return code;
-        (void)usleep(i == 0 ? 0 : 50000);
     }
     return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "QEMU does not close the backup's exports");
 }

@@ -14,8 +14,9 @@
 #include "console/worker.h"
 #include "core/console/rfb.h"
 #include "io/fs.h"
+#include "io/wait.h"
 
-enum { QEMU_SECONDS = 20, LOCK_TRIES = 100, LOCK_PAUSE_US = 50000 };
+enum { QEMU_SECONDS = 20, LOCK_SECONDS = 5 };
 
 /* file: a socket, opened with O_PATH. */
 static int connect_file(int file)
@@ -60,12 +61,11 @@ static bool lock_serial(struct compute_console_worker *worker)
         atl_format("%s/compute-agent/%" PRIu32 "-%s.lock", atl_task_run_dir(worker->task), worker->work->vmid,
                    strrchr(worker->work->source, '/') + 1);
     worker->held_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    for (int i = 0; worker->held_fd >= 0 && i < LOCK_TRIES; i++) {
-        if (flock(worker->held_fd, LOCK_EX | LOCK_NB) == 0)
-            return true;
-        (void)usleep(LOCK_PAUSE_US);
-    }
-    return false;
+    struct atl_wait wait = atl_wait_begin(LOCK_SECONDS * ATL_SECOND, 50 * ATL_MS);
+    while (worker->held_fd >= 0 && flock(worker->held_fd, LOCK_EX | LOCK_NB) != 0)
+        if (!atl_wait_pause(&wait))
+            return false;
+    return worker->held_fd >= 0;
 }
 
 static void on_program_end(const struct atl_process_end *end, void *user)

@@ -19,7 +19,7 @@ endforeach()
 target_sources(atoll-lxc-start PRIVATE ../drivers/lxc.c ../drivers/lxc_cgroup.c ../drivers/lxc_lock.c
                ../drivers/lxc_quiesce.c)
 target_link_libraries(atoll-lxc-start PRIVATE PkgConfig::LXC)
-# The start worker uses neither the loop nor the bus. The linker drops that code but would still require ZeroMQ,
+# The start worker does not use the bus. The linker drops that code but would still require ZeroMQ,
 # which dominates the load time. Release builds therefore link the archives without their dependencies.
 # Sanitizers keep more code alive, so other builds link normally.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")

@@ -6,10 +6,11 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/crash.h"
+#include "io/wait.h"
 #include "move/move.h"
 #include "pure/volid.h"
 
-enum { SETTLE_TRIES = 120, SETTLE_PAUSE_US = 500000 };
+enum { SETTLE_TRIES = 120 };
 
 enum atl_code compute_vm_write_note(struct compute_vm_task *worker, const char *name, const char *text,
                                     struct atl_error *err)
@@ -209,14 +210,12 @@ static enum atl_code settle(struct compute_vm_task *worker, const struct compute
                             struct atl_error *err)
 {
     struct atl_error error = {0};
-    for (int i = 0; i < SETTLE_TRIES; i++) {
-        enum atl_code code = settle_once(worker, operation, &error);
-        if (code == ATL_OK)
-            return ATL_OK;
-        if (code != ATL_E_UNAVAILABLE && code != ATL_E_CONFLICT)
-            break;
-        (void)usleep(SETTLE_PAUSE_US);
-    }
+    struct atl_wait wait = atl_wait_tries(SETTLE_TRIES, 500 * ATL_MS);
+    enum atl_code code = settle_once(worker, operation, &error);
+    while ((code == ATL_E_UNAVAILABLE || code == ATL_E_CONFLICT) && atl_wait_pause(&wait))
+        code = settle_once(worker, operation, &error);
+    if (code == ATL_OK)
+        return ATL_OK;
     return atl_fail(err, error.code, NULL, "%s; VM %" PRIu32 " stays locked (%s)", error.text,
                     worker->spec->vmid, operation->lock);
 }

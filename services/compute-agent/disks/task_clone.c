@@ -18,6 +18,7 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "move/handover.h"
+#include "task/wait.h"
 #include "vm/replica_hooks.h"
 
 struct clone_op {
@@ -50,7 +51,7 @@ enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker, struct
 /* Waits for the other clones of the source, which hold the tree lock briefly, or mirror a running guest. */
 static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_error *err)
 {
-    const atl_ns end = atl_clock_monotonic() + 10 * ATL_MINUTE;
+    struct atl_wait wait = atl_task_wait(worker->task, 10 * ATL_MINUTE, 250 * ATL_MS);
     for (;;) {
         enum atl_code code = compute_guest_acquire_lock(&worker->guest, false, err);
         if (code == ATL_OK)
@@ -59,10 +60,10 @@ static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_erro
             code = compute_replica_interrupt(worker, err);
         const char *lock = code == ATL_OK ? worker->file.main->state->lock : NULL;
         bool busy = code == ATL_E_CONFLICT || compute_guest_lock_is(lock, "clone");
-        if (!busy || atl_task_stopped(worker->task) || atl_clock_monotonic() > end)
+        if (!busy || atl_wait_is_over(&wait))
             return code == ATL_OK ? compute_guest_check_unlocked(&compute_vm_kind, lock, err) : code;
         compute_guest_release_lock(&worker->guest);
-        compute_vm_sleep(worker, 250 * ATL_MS);
+        (void)atl_wait_pause(&wait);
     }
 }
 
@@ -342,14 +343,12 @@ static enum atl_code read_reservation(struct compute_vm_task *clone, bool *ret_r
 static enum atl_code undo_clone(struct compute_vm_task *worker, struct compute_vm_task *clone,
                                 struct atl_error *err)
 {
-    enum { TRIES = 120, PAUSE_US = 500000 };
+    struct atl_wait wait = atl_wait_tries(120, 500 * ATL_MS);
     const char *storage_node = compute_vm_read_note(worker, "storage-node");
-    enum atl_code code = ATL_E_UNAVAILABLE;
+    enum atl_code code = ATL_OK;
     clone->guest.storage_node = storage_node[0] != '\0' ? storage_node : NULL;
-    for (int i = 0; i < TRIES && (code == ATL_E_UNAVAILABLE || code == ATL_E_CONFLICT); i++) {
+    do {
         bool reserved = false;
-        if (i > 0)
-            (void)usleep(PAUSE_US);
         code = compute_vm_task_connect(worker, err);
         clone->hypervisor = worker->hypervisor;
         if (code == ATL_OK)
@@ -362,7 +361,7 @@ static enum atl_code undo_clone(struct compute_vm_task *worker, struct compute_v
             code = compute_vm_free_leftovers(clone, "", true, err);
         if (code == ATL_OK && reserved)
             code = compute_guest_delete_file(&clone->guest, err);
-    }
+    } while ((code == ATL_E_UNAVAILABLE || code == ATL_E_CONFLICT) && atl_wait_pause(&wait));
     return code;
 }
 

@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -18,7 +17,9 @@
 #include "disks/operation.h"
 #include "guest/crash.h"
 #include "io/fs.h"
+#include "io/thread.h"
 #include "move/move.h"
+#include "task/wait.h"
 
 enum { PIPE_BYTES = 1 << 20 };
 static const atl_ns poll_period = 10 * ATL_MS;
@@ -64,7 +65,7 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
             atl_task_log(worker->task, "the guest changes its memory too fast; pausing it");
             paused = worker->driver->suspend(worker->hypervisor, worker->spec->vmid, NULL) == ATL_OK;
         }
-        compute_vm_sleep(worker, poll_period);
+        atl_task_pause(worker->task, poll_period);
     }
 }
 
@@ -92,7 +93,7 @@ static enum atl_code write_stream(struct compute_vm_task *worker, int volume, st
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     struct pump *pump = atl_new0(struct pump);
     *pump = (struct pump){.from = ends[0], .to = volume};
-    int error = pthread_create(&pump->thread, NULL, run_pump, pump);
+    int error = atl_thread_start(&pump->thread, run_pump, pump);
     atl_assert(error == 0);
     enum atl_code code = migrate_into(worker, &ends[1], err);
     if (code != ATL_OK && compute_move_cancel(worker, NULL) == ATL_OK &&

@@ -5,6 +5,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "disks/operation.h"
+#include "task/wait.h"
 
 static const atl_ns poll_period = 50 * ATL_MS;
 
@@ -64,7 +65,7 @@ enum atl_code compute_vm_wait_for_mirror(struct compute_vm_task *worker, const c
         if (code != ATL_OK || done >= 1)
             return code;
         atl_task_progress(worker->task, done, "%s: mirroring", drive);
-        compute_vm_sleep(worker, poll_period);
+        atl_task_pause(worker->task, poll_period);
     }
 }
 
@@ -72,17 +73,14 @@ enum atl_code compute_vm_wait_for_mirror(struct compute_vm_task *worker, const c
 enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *drive, bool pivot,
                                     struct atl_error *err)
 {
-    enum { TRIES = 100 };
+    struct atl_wait wait = atl_wait_tries(100, poll_period);
     struct atl_error error = {0};
     const char *target = target_of(worker, drive);
-    for (int i = 0; i < TRIES; i++) {
+    do {
         if (worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, pivot,
                                                 &error) == ATL_OK)
             return ATL_OK;
-        if (strstr(error.text, "not ready") == NULL)
-            break;
-        compute_vm_sleep(worker, poll_period);
-    }
+    } while (strstr(error.text, "not ready") != NULL && atl_wait_pause(&wait));
     return atl_fail(err, error.code, NULL, "%s: %s", drive, error.text);
 }
 

@@ -1,11 +1,11 @@
 /* Reads domain statistics in a thread that may hang; see libvirt_survey.h. */
 #include "drivers/libvirt_survey.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "io/thread.h"
 #include "pure/base.h"
 
 enum { ANSWER_S = 3, NAME_SIZE = 64, PLAIN_IDS = 1024 };
@@ -113,7 +113,7 @@ static struct compute_survey *open_survey(const char *uri)
     (void)pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
     (void)pthread_cond_init(&survey->changed, &attributes);
     (void)pthread_condattr_destroy(&attributes);
-    int failed = pthread_create(&survey->thread, NULL, survey_main, survey);
+    int failed = atl_thread_start(&survey->thread, survey_main, survey);
     atl_assert(failed == 0); /* fatal, like running out of memory */
     return survey;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "drivers/lxc.h"
+#include "io/wait.h"
 
 enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20 };
 
@@ -21,14 +22,14 @@ static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
-    for (int waited = 0; flock(fd, mode | LOCK_NB) != 0; waited += LOCK_TRY_MS) {
-        if (waited >= LOCK_WAIT_MS || (stopped != NULL && stopped(user))) {
+    struct atl_wait wait = atl_wait_begin(LOCK_WAIT_MS * ATL_MS, LOCK_TRY_MS * ATL_MS);
+    while (flock(fd, mode | LOCK_NB) != 0) {
+        if ((stopped != NULL && stopped(user)) || !atl_wait_pause(&wait)) {
             (void)close(fd); /* nothing was written */
             return atl_fail(err, ATL_E_CONFLICT, NULL,
                             "can't lock file '/run/lock/lxc/pve-config-%" PRIu32 ".lock' - got timeout",
                             vmid);
         }
-        (void)usleep(LOCK_TRY_MS * 1000); /* a signal only causes an earlier retry */
     }
     *ret_fd = fd;
     return ATL_OK;

@@ -13,8 +13,9 @@
 #include "drivers/lxc.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "io/wait.h"
 
-enum { FREEZE_LIMIT_S = 60, POLL_US = 2000 };
+enum { FREEZE_LIMIT_S = 60 };
 
 enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
                                       enum compute_ct_quiesce step, struct atl_error *err)
@@ -72,12 +73,11 @@ static bool stands_still(const struct compute_ct_host *host, uint32_t vmid)
 
 enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err)
 {
-    const atl_ns deadline = atl_clock_monotonic() + FREEZE_LIMIT_S * ATL_SECOND;
+    struct atl_wait wait = atl_wait_begin(FREEZE_LIMIT_S * ATL_SECOND, 2 * ATL_MS);
     while (!stands_still(host, vmid)) {
-        if (atl_clock_monotonic() > deadline)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "CT %" PRIu32 " did not freeze within %d s", vmid,
                             FREEZE_LIMIT_S);
-        (void)usleep(POLL_US); /* a signal only causes an earlier look */
     }
     return ATL_OK;
 }

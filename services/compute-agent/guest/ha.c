@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/ha/v1/local.msg.h"
@@ -15,10 +14,11 @@
 #include "core/move/nodes.h"
 #include "ha/paths.h"
 #include "pure/codec.h"
+#include "task/wait.h"
 #include "tree/cache_text.h"
 
 /* DEFAULT_TIMEOUT_S applies to a shutdown with forceStop=0 and no timeout. */
-enum { TIMEOUT_MAX_S = 86400, DEFAULT_TIMEOUT_S = 60, WAIT_MAX_S = 86400, POLL_PERIOD_NS = 300000000 };
+enum { TIMEOUT_MAX_S = 86400, DEFAULT_TIMEOUT_S = 60, WAIT_MAX_S = 86400, POLL_PERIOD_MS = 300 };
 
 static bool find_resource(const struct compute_agent *compute, const struct compute_guest_kind *kind,
                           uint32_t vmid, struct compute_ha_entry *ret_entry)
@@ -234,7 +234,6 @@ static enum atl_code wait_until_done(struct atl_task *task, const Atoll__Ha__V1_
                                      struct atl_error *err)
 {
     const atl_ns begin = atl_clock_monotonic();
-    const struct timespec pause = {.tv_nsec = POLL_PERIOD_NS};
     for (;;) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const Atoll__Ha__V1__ResourceRecord *resource = NULL;
@@ -253,7 +252,7 @@ static enum atl_code wait_until_done(struct atl_task *task, const Atoll__Ha__V1_
         if (seconds > WAIT_MAX_S)
             return atl_fail(err, ATL_E_DEADLINE, NULL, "HA %s of %s did not finish within %u s", params->verb,
                             params->sid, seconds);
-        (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
+        atl_task_pause(task, POLL_PERIOD_MS * ATL_MS);
     }
 }
 

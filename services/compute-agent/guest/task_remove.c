@@ -1,17 +1,16 @@
 /* Removes the volumes of a guest and the leftovers of an unfinished creation, for task workers. */
-#include <time.h>
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/guest/cleanup.h"
 #include "guest/task.h"
+#include "io/wait.h"
 
 /* Bypasses atl_task_call(), which fails in a stopped task. Waits up to 10 s for a restarting storage-agent.
  */
 static enum atl_code free_volume(struct compute_guest_task *guest, const char *volid, const char **ret_kept,
                                  struct atl_error *err)
 {
-    enum { TRIES = 100 };
-    const struct timespec pause = {.tv_nsec = 100 * ATL_MS};
+    struct atl_wait wait = atl_wait_tries(100, 100 * ATL_MS);
     const struct atl_call_options options = {.node = guest->storage_node, .task = atl_task_upid(guest->task)};
     Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
@@ -19,15 +18,12 @@ static enum atl_code free_volume(struct compute_guest_task *guest, const char *v
     enum atl_code code = atl_task_bus(guest->task, &bus, err);
     if (code != ATL_OK)
         return code;
-    code = ATL_E_UNAVAILABLE;
     request.volid = atl_arena_strdup(guest->arena, volid);
     pb_storage_free_request_set_guest(&request, guest->vmid);
-    for (int i = 0; i < TRIES && code == ATL_E_UNAVAILABLE; i++) {
-        if (i > 0)
-            (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
+    do {
         code = atl_bus_call_wait(bus, &atl_rpc_storage_v1_Volumes_Free, &request.base, &options, guest->arena,
                                  &output, err);
-    }
+    } while (code == ATL_E_UNAVAILABLE && atl_wait_pause(&wait));
     if (code == ATL_OK)
         *ret_kept = ((const Atoll__Storage__V1__FreeReply *)output)->kept;
     return code;

@@ -5,8 +5,9 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "io/wait.h"
 
-enum { WAIT_MS = 500, STOP_TRIES = 600, STOP_PAUSE_US = 100000 };
+enum { WAIT_MS = 500, STOP_TRIES = 600 };
 
 static enum atl_code call_to_the_end(struct compute_guest_task *guest, const struct atl_rpc *rpc,
                                      const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
@@ -144,14 +145,14 @@ enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest, s
 {
     Atoll__Storage__V1__StopImportsRequest request = pb_storage_stop_imports_request();
     request.vmid = guest->vmid;
-    for (int i = 0; i < STOP_TRIES; i++) {
+    struct atl_wait wait = atl_wait_tries(STOP_TRIES, 100 * ATL_MS);
+    do {
         const ProtobufCMessage *output = NULL;
         enum atl_code code =
             call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_StopImports, &request.base, &output, err);
         if (code != ATL_OK || ((const Atoll__Storage__V1__StopImportsReply *)output)->running == 0)
             return code;
-        (void)usleep(STOP_PAUSE_US);
-    }
+    } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_DEADLINE, NULL, "the storage jobs of %s %" PRIu32 " do not stop",
                     guest->kind->label, guest->vmid);
 }

@@ -1,10 +1,9 @@
 /* The handover transaction, and finding the owner node after a failure. */
 #include "move/handover.h"
 
-#include <time.h>
-
 #include "atoll/store/v1/store.msg.h"
 #include "core/move/move_owner.h"
+#include "io/wait.h"
 #include "tree/txn.h"
 
 static const atl_ns retry_delay = 300 * ATL_MS;
@@ -105,7 +104,7 @@ static enum atl_code try_resolve_owner(const struct compute_handover *handover, 
 enum compute_side compute_handover_resolve(const struct compute_handover *handover)
 {
     bool has_warned = false;
-    for (;;) {
+    for (struct atl_wait wait = atl_wait_begin(ATL_NO_TIMEOUT, retry_delay);; (void)atl_wait_pause(&wait)) {
         struct atl_error error = {0};
         enum compute_side side = COMPUTE_SIDE_SETTLED;
         enum atl_code code = try_resolve_owner(handover, &side, &error);
@@ -115,7 +114,5 @@ enum compute_side compute_handover_resolve(const struct compute_handover *handov
             atl_task_warn(handover->task, "cannot tell which node owns the guest, retrying: %s", error.text);
             has_warned = true;
         }
-        const struct timespec pause = {.tv_nsec = retry_delay};
-        (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
     }
 }

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "io/wait.h"
 #include "move/move.h"
 
 static const atl_ns poll_period = 50 * ATL_MS;
@@ -202,12 +202,6 @@ static bool cancel_mirrors(struct compute_vm_task *worker)
 
 /* --- the guest --- */
 
-static void sleep_poll_period(void)
-{
-    const struct timespec step = {.tv_nsec = poll_period};
-    (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
-}
-
 static bool is_in_progress(const char *status)
 {
     static const char *const over[] = {"none", "completed", "failed", "cancelled"};
@@ -220,7 +214,7 @@ static bool is_in_progress(const char *status)
 /* Retries the resume, because QEMU on the target may hold the image locks until it exits. */
 static enum atl_code resume_source(struct compute_vm_task *worker, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + 30 * ATL_SECOND;
+    struct atl_wait wait = atl_wait_begin(30 * ATL_SECOND, poll_period);
     for (;;) {
         enum compute_state state = COMPUTE_STOPPED;
         enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
@@ -231,15 +225,14 @@ static enum atl_code resume_source(struct compute_vm_task *worker, struct atl_er
             return ATL_OK;
         }
         code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
-        if (code != ATL_OK && atl_clock_monotonic() > end)
+        if (!atl_wait_pause(&wait))
             return code;
-        sleep_poll_period();
     }
 }
 
 enum atl_code compute_move_cancel(struct compute_vm_task *worker, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + 10 * ATL_SECOND;
+    struct atl_wait wait = atl_wait_begin(10 * ATL_SECOND, poll_period);
     struct compute_move_state state = {.status = "active"};
     enum compute_state guest = COMPUTE_STOPPED;
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &guest, err);
@@ -249,8 +242,7 @@ enum atl_code compute_move_cancel(struct compute_vm_task *worker, struct atl_err
     if (code == ATL_OK && is_in_progress(state.status))
         code = compute_move_command(worker, "migrate_cancel", NULL, err);
     bool mirroring = cancel_mirrors(worker);
-    while (code == ATL_OK && (mirroring || is_in_progress(state.status)) && atl_clock_monotonic() < end) {
-        sleep_poll_period();
+    while (code == ATL_OK && (mirroring || is_in_progress(state.status)) && atl_wait_pause(&wait)) {
         mirroring = mirroring && cancel_mirrors(worker);
         code = compute_move_state(worker, &state, err);
     }

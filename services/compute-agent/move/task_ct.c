@@ -5,11 +5,11 @@
  * state. If the worker is killed, the agent starts another with `cut_off`.
  */
 #include <string.h>
-#include <time.h>
 
 #include "atoll/lxc/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/loop.h"
+#include "io/wait.h"
 #include "move/crash.h"
 #include "move/replica_hooks.h"
 #include "move/task_ct.h"
@@ -230,31 +230,21 @@ static bool poll_target_running(struct compute_ct_move_op *move_op, struct atl_e
     return reply->running;
 }
 
-static void sleep_poll_period(void)
-{
-    const struct timespec pause = {.tv_nsec = poll_period};
-    (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
-}
-
 /* A failed start is only a warning, because the container has migrated. */
 static void start_on_target(struct compute_ct_move_op *move_op)
 {
     struct atl_error error = {0};
-    atl_ns end = atl_clock_monotonic() + ARRIVE_TIME;
+    struct atl_wait wait = atl_wait_begin(ARRIVE_TIME, poll_period);
     enum atl_code code = request_start(move_op, &error);
-    while (code != ATL_OK && atl_clock_monotonic() < end) {
-        sleep_poll_period(); /* the target's tree cache may lag */
+    while (code != ATL_OK && atl_wait_pause(&wait)) /* the target's tree cache may lag */
         code = request_start(move_op, &error);
-    }
     bool up = false;
-    end = atl_clock_monotonic() + START_TIME;
-    while (code == ATL_OK && !up && atl_clock_monotonic() < end) {
+    wait = atl_wait_begin(START_TIME, poll_period);
+    while (code == ATL_OK) {
         error = (struct atl_error){0};
         up = poll_target_running(move_op, &error);
-        if (!up && error.code == ATL_E_STATE)
+        if (up || error.code == ATL_E_STATE || !atl_wait_pause(&wait))
             break;
-        if (!up)
-            sleep_poll_period();
     }
     if (up)
         atl_task_log(move_op->worker->task, "CT %" PRIu32 " runs on '%s'", move_op->worker->vmid,

@@ -5,7 +5,6 @@
  */
 #include <json-c/json.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/remote/v1/remote.pb-c.h"
@@ -17,6 +16,7 @@
 #include "pure/storage_map.h"
 #include "pure/volid.h"
 #include "rest/peer.h"
+#include "task/wait.h"
 #include "vm/task.h"
 
 enum { DEFAULT_PORT = 8006 };
@@ -187,10 +187,9 @@ static enum atl_code poll_target(struct source *source, size_t index, struct atl
 static enum atl_code wait_for_target(struct source *source, size_t index, struct atl_stream_offer *offer,
                                      struct atl_error *err)
 {
-    const struct timespec pause = {.tv_nsec = 100 * ATL_MS};
-    atl_ns began = atl_clock_monotonic();
-    atl_ns answered = began;
-    for (bool reached = false; !reached; (void)nanosleep(&pause, NULL)) {
+    struct atl_wait wait = atl_task_wait(source->task->task, target_within, 100 * ATL_MS);
+    atl_ns answered = atl_clock_monotonic();
+    for (bool reached = false; !reached;) {
         if (atl_task_stopped(source->task->task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         enum atl_code code = poll_target(source, index, offer, &reached, err);
@@ -199,7 +198,7 @@ static enum atl_code wait_for_target(struct source *source, size_t index, struct
             return code;
         if (code == ATL_OK)
             answered = now;
-        if (!reached && now - began > target_within)
+        if (!atl_wait_pause(&wait) && !reached && !atl_task_stopped(source->task->task))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the task on the target makes no progress");
     }
     return ATL_OK;

@@ -4,9 +4,9 @@
  * first writer succeed.
  */
 #include <string.h>
-#include <time.h>
 
 #include "guest/task_volumes.h"
+#include "io/wait.h"
 #include "move/move.h"
 #include "move/replica_hooks.h"
 
@@ -93,7 +93,7 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
 {
     const struct compute_driver_options options = {.uri = worker->spec->libvirt_uri,
                                                    .state_dir = atl_task_state_dir(worker->task)};
-    atl_ns began = atl_clock_monotonic();
+    struct atl_wait wait = atl_wait_begin(limit, ATL_SECOND);
     bool has_warned = false;
     for (;;) {
         struct atl_error error = {0};
@@ -104,7 +104,7 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
             code = fn(worker, &error);
         if (code == ATL_OK)
             return code;
-        if (atl_clock_monotonic() - began > limit)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, code, NULL, "%s", error.text);
         if (!has_warned)
             atl_task_warn(worker->task, "a migration step failed, retrying: %s", error.text);
@@ -112,7 +112,5 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
         if (worker->hypervisor != NULL)
             worker->driver->close(worker->hypervisor); /* the connection may be broken */
         worker->hypervisor = NULL;
-        const struct timespec pause = {.tv_sec = 1};
-        (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
     }
 }

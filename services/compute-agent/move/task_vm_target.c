@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
@@ -16,6 +15,7 @@
 #include "move/remote.h"
 #include "move/replica_hooks.h"
 #include "move/tunnel.h"
+#include "task/wait.h"
 
 struct target {
     struct compute_vm_task worker;
@@ -146,11 +146,10 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
         info, !is_remote(target) &&
                   compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    for (int i = 0; code == ATL_OK && state != COMPUTE_STOPPED && i < STATE_POLLS;
-         i++) { /* the guest may have just left this node */
-        compute_vm_sleep(worker, state_poll_period);
+    /* The guest may have just left this node. */
+    struct atl_wait wait = atl_task_wait(worker->task, STATE_POLLS * state_poll_period, state_poll_period);
+    while (code == ATL_OK && state != COMPUTE_STOPPED && atl_wait_pause(&wait))
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    }
     pb_qemu_host_info_set_running(info, state != COMPUTE_STOPPED);
     for (size_t i = 0; code == ATL_OK && i < ask->n_storage; i++)
         code = storage_info(target, ask->storage[i], &info->storage[info->n_storage++], err);
@@ -358,16 +357,13 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
 /* Waits for the guest's complete state, then stops the source's write access to the disks. */
 static enum atl_code wait_state(struct target *target, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + state_within;
-    char status[24] = "inmigrate";
-    enum atl_code code = ATL_OK;
+    struct atl_wait wait = atl_wait_begin(state_within, 2 * ATL_MS);
+    char status[24];
+    enum atl_code code = compute_move_status(&target->worker, status, err);
     while (code == ATL_OK && strcmp(status, "inmigrate") == 0) {
-        code = compute_move_status(&target->worker, status, err);
-        if (code == ATL_OK && atl_clock_monotonic() > end)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest's state did not arrive");
-        const struct timespec step = {.tv_nsec = 2 * ATL_MS};
-        if (code == ATL_OK && strcmp(status, "inmigrate") == 0)
-            (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
+        code = compute_move_status(&target->worker, status, err);
     }
     if (code == ATL_OK && strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
@@ -400,7 +396,7 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
 {
     enum { TRIES = 5 };
     const struct atl_revision locked = {.epoch = message->epoch, .number = message->number};
-    const struct timespec step = {.tv_nsec = 100 * ATL_MS};
+    struct atl_wait wait = atl_wait_tries(TRIES, 100 * ATL_MS);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_error error = {0};
     if (!atl_revision_equal(target->text.revision, locked))
@@ -409,10 +405,8 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     if (code != ATL_OK)
         return code;
     code = compute_handover_commit(&target->handover, locked, &text, &error);
-    for (int i = 1; i < TRIES && code == ATL_E_CONFLICT; i++) {
-        (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
+    while (code == ATL_E_CONFLICT && atl_wait_pause(&wait))
         code = compute_handover_commit(&target->handover, locked, &text, &error);
-    }
     if (code == ATL_OK || compute_handover_resolve(&target->handover) == COMPUTE_SIDE_TARGET)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);

@@ -3,8 +3,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +13,7 @@
 
 #include "io/log.h"
 #include "io/loop.h"
+#include "io/thread.h"
 
 enum { PIPES_MAX = 64, BACKLOG = 16 };
 
@@ -46,15 +45,9 @@ struct compute_move_tunnel {
     struct atl_stream *control;
 };
 
-/* Only the main thread handles signals. */
 static void start_thread(pthread_t *thread, void *(*fn)(void *), void *argument)
 {
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int rc = pthread_create(thread, NULL, fn, argument);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int rc = atl_thread_start(thread, fn, argument);
     atl_assert(rc == 0);
 }
 

@@ -8,15 +8,10 @@
 #include "move/crash.h"
 #include "move/replica_hooks.h"
 #include "move/task_vm_source.h"
+#include "task/wait.h"
 
 static const atl_ns poll_period = 20 * ATL_MS;
 static const atl_ns log_period = 2 * ATL_SECOND;
-
-static void sleep_poll_period(void)
-{
-    const struct timespec step = {.tv_nsec = poll_period};
-    (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
-}
 
 static enum atl_code check_not_stopped(const struct compute_move_source *source, struct atl_error *err)
 {
@@ -155,7 +150,7 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
             atl_task_log(worker->task, "disks: %.0f of %.0f MiB", mib(done), mib(total));
         if (ready || atl_clock_monotonic() - logged_at > log_period)
             logged_at = atl_clock_monotonic();
-        sleep_poll_period();
+        atl_task_pause(source->worker.task, poll_period);
     }
     return code;
 }
@@ -169,7 +164,7 @@ static enum atl_code wait_for_mirror_end(struct compute_move_source *source, con
     struct compute_move_job job = {0};
     enum atl_code code = compute_move_job(worker, name, &job, err);
     while (code == ATL_OK && !job.concluded) {
-        sleep_poll_period();
+        atl_task_pause(source->worker.task, poll_period);
         code = check_not_stopped(source, err);
         if (code == ATL_OK)
             code = compute_move_job(worker, name, &job, err);
@@ -324,7 +319,7 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
         logged_at = line ? atl_clock_monotonic() : logged_at;
         report_progress(source, &state, line);
         if (!done)
-            sleep_poll_period();
+            atl_task_pause(source->worker.task, poll_period);
     }
     return code;
 }

@@ -1,7 +1,6 @@
 /* Takes and deletes the scheduled snapshots of this node's guests, through the methods that users call. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/lxc/v1/volumes.atl.h"
@@ -10,6 +9,7 @@
 #include "core/guest/schedule.h"
 #include "guest/guest.h"
 #include "io/log.h"
+#include "io/scheduler.h"
 
 enum { PERIOD_S = 5, STEPS_PER_PERIOD = 2 };
 
@@ -22,7 +22,7 @@ struct visit {
 
 struct scheduler {
     struct compute_agent *compute;
-    struct atl_timer *timer;
+    struct atl_scheduler *passes;
     int64_t hour;
     struct atl_arena arena; /* holds the visits of this hour */
     struct visit *visits;
@@ -100,10 +100,9 @@ static void visit_guest(const char *path, const struct atl_file *file, void *use
     start_step(walk, vmid, step, &arena);
 }
 
-static void on_timer(void *user)
+static int64_t visit_guests(int64_t now, void *user)
 {
     struct scheduler *scheduler = user;
-    int64_t now = time(NULL);
     struct walk walks[] = {
         {scheduler, &compute_vm_kind, &atl_msg_qemu_v1_File, &atl_rpc_qemu_v1_Snapshots_Snapshot,
          &atl_rpc_qemu_v1_Snapshots_DeleteSnapshot, now, 0},
@@ -111,17 +110,18 @@ static void on_timer(void *user)
          &atl_rpc_lxc_v1_LxcVolumes_DeleteSnapshot, now, 0},
     };
     if (now < 0 || !atl_tree_cache_ready(scheduler->compute->tree_cache))
-        return;
+        return 0;
     if (now / 3600 != scheduler->hour) {
         atl_arena_done(&scheduler->arena);
-        *scheduler =
-            (struct scheduler){.compute = scheduler->compute, .timer = scheduler->timer, .hour = now / 3600};
+        *scheduler = (struct scheduler){
+            .compute = scheduler->compute, .passes = scheduler->passes, .hour = now / 3600};
     }
     for (size_t i = 0; i < ATL_COUNT(walks); i++) {
         char prefix[COMPUTE_GUEST_PATH_MAX];
         compute_guest_folder(walks[i].kind, scheduler->compute->options.node, prefix);
         atl_tree_cache_each(scheduler->compute->tree_cache, prefix, visit_guest, &walks[i]);
     }
+    return 0;
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
@@ -129,8 +129,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     (void)err;
     struct scheduler *scheduler = atl_new0(struct scheduler);
     scheduler->compute = compute;
-    scheduler->timer =
-        atl_loop_timer(compute->loop, PERIOD_S * ATL_SECOND, PERIOD_S * ATL_SECOND, on_timer, scheduler);
+    scheduler->passes = atl_scheduler_new(compute->loop, PERIOD_S, visit_guests, scheduler);
     *ret_self = scheduler;
     return ATL_OK;
 }
@@ -140,7 +139,7 @@ static void module_close(void *self)
     struct scheduler *scheduler = self;
     if (scheduler == NULL)
         return;
-    atl_timer_free(scheduler->timer);
+    atl_scheduler_free(&scheduler->passes);
     atl_arena_done(&scheduler->arena);
     free(scheduler);
 }

@@ -4,7 +4,6 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/node/v1/work.pb-c.h"
@@ -13,6 +12,7 @@
 #include "core/guest/guest.h"
 #include "node/bulk.h"
 #include "pure/codec.h"
+#include "task/wait.h"
 
 enum { WORKERS_MAX = 64, MISSED_POLLS_MAX = 40 };
 static const atl_ns poll_period = 250 * ATL_MS;
@@ -160,14 +160,6 @@ static void start_child(struct bulk *bulk, struct child *child, const Atoll__Nod
 
 /* --- all guests --- */
 
-static void pause_for(const struct bulk *bulk, atl_ns time)
-{
-    for (atl_ns remaining = time; remaining > 0 && !atl_task_stopped(bulk->task); remaining -= poll_period) {
-        const struct timespec step = {.tv_nsec = remaining < poll_period ? remaining : poll_period};
-        (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
-    }
-}
-
 /* Repeats the warnings of a guest's task, so that the bulk task does not end with a plain OK. */
 static void pass_warnings(struct bulk *bulk, const Atoll__Node__V1__AllItem *item, const char *upid)
 {
@@ -260,7 +252,8 @@ static void start_children(struct bulk *bulk)
         if (other_group && bulk->running > 0)
             return;
         if (other_group)
-            pause_for(bulk, (atl_ns)spec->item[bulk->next - 1]->wait_s * ATL_SECOND);
+            (void)atl_wait_sleep((atl_ns)spec->item[bulk->next - 1]->wait_s * ATL_SECOND,
+                                 atl_task_cancel(bulk->task));
         bulk->next++;
         start_child(bulk, &bulk->children[i], item);
     }
@@ -278,6 +271,7 @@ static void stop_children(struct bulk *bulk)
 static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
 {
     const Atoll__Node__V1__AllSpec *spec = bulk->spec;
+    struct atl_wait wait = atl_wait_begin(ATL_NO_TIMEOUT, poll_period); /* also for stopped children */
     bool is_stopping = false;
     for (size_t i = 0; i < spec->n_stays; i++)
         atl_task_log(bulk->task, "%s", spec->stays[i]);
@@ -290,10 +284,8 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
             bulk->next = spec->n_item; /* start no more tasks; running ones clean up themselves */
         else
             start_children(bulk);
-        if (bulk->running > 0) {
-            const struct timespec step = {.tv_nsec = poll_period};
-            (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
-        }
+        if (bulk->running > 0)
+            (void)atl_wait_pause(&wait);
         for (size_t i = 0; i < WORKERS_MAX; i++)
             if (bulk->children[i].item != NULL)
                 poll_child(bulk, &bulk->children[i]);

@@ -15,6 +15,7 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "replica/replica.h"
+#include "task/wait.h"
 
 #define JOB_PREFIX   "replica-job-"
 #define IMAGE_PREFIX "replica-out-"
@@ -147,7 +148,7 @@ static enum atl_code fail_job(const struct jobs *jobs, struct atl_error *err)
 
 static enum atl_code wait_for_jobs(struct capture *capture, size_t expected, struct atl_error *err)
 {
-    for (struct jobs jobs = {0};; compute_vm_sleep(capture->worker, poll_period)) {
+    for (struct jobs jobs = {0};; atl_task_pause(capture->worker->task, poll_period)) {
         if (atl_task_stopped(capture->worker->task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         enum atl_code code = visit_jobs(capture, NULL, &jobs, err);

@@ -4,11 +4,11 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "io/fs.h"
 #include "replica/replica.h"
+#include "task/wait.h"
 
 static const atl_ns poll_period = 20 * ATL_MS;
 static const atl_ns capture_patience = 3 * ATL_SECOND; /* most captures take less */
@@ -21,13 +21,6 @@ char *compute_replica_lock_path(const char *run_dir, uint32_t vmid, enum compute
                                         [COMPUTE_REPLICA_CAPTURE_LOCK] = "capture",
                                         [COMPUTE_REPLICA_ADOPT_LOCK] = "adopt"};
     return atl_arena_format(arena, "%s/replica/%" PRIu32 ".%s", run_dir, vmid, names[lock]);
-}
-
-void compute_replica_sleep(const struct compute_guest_task *guest, atl_ns time)
-{
-    const struct timespec step = {.tv_sec = time / ATL_SECOND, .tv_nsec = time % ATL_SECOND};
-    if (!atl_task_stopped(guest->task))
-        (void)nanosleep(&step, NULL); /* a stop signal should end the sleep */
 }
 
 static const char *lock_path(struct compute_guest_task *guest, enum compute_replica_lock lock)
@@ -50,11 +43,10 @@ enum atl_code compute_replica_lock(struct compute_guest_task *guest, enum comput
     ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
-    for (atl_ns end = atl_clock_monotonic() + wait; fcntl(fd, F_SETLK, &whole) != 0;) {
-        if (atl_clock_monotonic() >= end || atl_task_stopped(guest->task))
+    struct atl_wait retry = atl_task_wait(guest->task, wait, poll_period);
+    while (fcntl(fd, F_SETLK, &whole) != 0)
+        if (!atl_wait_pause(&retry))
             return fail_busy(guest, err);
-        compute_replica_sleep(guest, poll_period);
-    }
     *ret_fd = ATL_STEAL_FD(fd);
     return ATL_OK;
 }
@@ -62,11 +54,11 @@ enum atl_code compute_replica_lock(struct compute_guest_task *guest, enum comput
 /* Returns the holder after at most `wait`, or 0 as soon as there is none. */
 static pid_t wait_for_release(struct compute_guest_task *guest, int fd, atl_ns wait)
 {
-    for (atl_ns end = atl_clock_monotonic() + wait;; compute_replica_sleep(guest, poll_period)) {
+    for (struct atl_wait retry = atl_task_wait(guest->task, wait, poll_period);;) {
         struct flock holder = {.l_type = F_WRLCK};
         if (fcntl(fd, F_GETLK, &holder) != 0 || holder.l_type == F_UNLCK)
             return 0;
-        if (atl_clock_monotonic() >= end || atl_task_stopped(guest->task))
+        if (!atl_wait_pause(&retry))
             return holder.l_pid;
     }
 }

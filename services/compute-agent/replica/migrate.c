@@ -7,6 +7,7 @@
 #include "move/task_vm_source.h"
 #include "pure/storage_map.h"
 #include "replica/replica.h"
+#include "task/wait.h"
 
 enum { PASSES_MAX = 4, SMALL_PASS_BYTES = 32 << 20 };
 
@@ -159,7 +160,7 @@ static enum atl_code send_changes(struct compute_move_source *source,
     while (code == ATL_OK && !job.concluded) {
         if (atl_task_stopped(worker->task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-        compute_vm_sleep(worker, poll_period);
+        atl_task_pause(worker->task, poll_period);
         code = compute_move_job(worker, name, &job, err);
     }
     if (code == ATL_OK && job.error[0] != '\0')
@@ -222,12 +223,11 @@ void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__
 static enum atl_code wait_for_adoption(struct compute_guest_task *guest, const char *target,
                                        struct compute_replica_record *record, struct atl_error *err)
 {
-    for (atl_ns end = atl_clock_monotonic() + adopted_within;;
-         compute_replica_sleep(guest, 20 * poll_period)) {
+    for (struct atl_wait wait = atl_task_wait(guest->task, adopted_within, 20 * poll_period);;) {
         enum atl_code code = compute_replica_read_record(guest, record, err);
         if (code != ATL_OK || strcmp(record->data->owner, target) == 0)
             return code;
-        if (!record->exists || atl_clock_monotonic() > end || atl_task_stopped(guest->task))
+        if (!record->exists || !atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the target node has not taken over its replica");
     }
 }

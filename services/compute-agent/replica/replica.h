@@ -37,9 +37,6 @@ ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_guest_task *gu
                                                    enum compute_replica_lock lock, atl_ns patience,
                                                    struct atl_error *err);
 
-/* Does nothing in a stopped task. */
-void compute_replica_sleep(const struct compute_guest_task *guest, atl_ns time);
-
 /* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
 enum compute_replica_phase {
     COMPUTE_REPLICA_IDLE = 'i',

@@ -1,12 +1,12 @@
 /*
  * The agent's threads for blocking hypervisor calls: a watcher that connects, samples and reconnects, and a
- * small pool for jobs. They communicate with the loop through a queue and an eventfd.
+ * small pool for jobs.
  */
 #ifndef COMPUTE_VM_HYPERVISOR_H
 #define COMPUTE_VM_HYPERVISOR_H
 
 #include "drivers/driver.h"
-#include "io/loop.h"
+#include "io/pool.h"
 
 struct compute_hypervisor;
 
@@ -30,6 +30,8 @@ void compute_hypervisor_close(struct compute_hypervisor **hypervisor);
  * then executes in the loop.
  */
 struct compute_job {
+    struct atl_pool_job pool_job; /* must be the first member */
+    struct compute_hypervisor *hypervisor;
     void (*run)(struct compute_job *job, const struct compute_driver *driver, void *self);
     void (*done)(struct compute_job *job);
     void (*drop)(struct compute_job *job); /* frees it when the agent ends before done() */
@@ -38,7 +40,6 @@ struct compute_job {
     /* The guest that the job may wait for, or 0. Such jobs run one at a time per guest, and never occupy all
      * threads. */
     uint32_t guest;
-    struct compute_job *next;
 };
 
 /* Takes ownership of the job. Errors: ATL_E_UNAVAILABLE the queue is full; the caller keeps the job. */

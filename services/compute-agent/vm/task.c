@@ -1,8 +1,6 @@
 /* Setup, locking and configuration access for VM task workers. */
 #include "vm/task.h"
 
-#include <time.h>
-
 #include "atoll/qemu/v1/work.atl.h"
 #include "vm/replica_hooks.h"
 
@@ -98,13 +96,6 @@ enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct 
     (void)!atl_task_write_note(worker->task, "owner", worker->guest.lock.owner, NULL);
     atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
     return atl_digest_check(digest, worker->spec->digest, err);
-}
-
-void compute_vm_sleep(struct compute_vm_task *worker, atl_ns time)
-{
-    const struct timespec step = {.tv_sec = time / ATL_SECOND, .tv_nsec = time % ATL_SECOND};
-    if (!atl_task_stopped(worker->task))
-        (void)nanosleep(&step, NULL); /* a stop signal should end the sleep */
 }
 
 enum atl_code compute_vm_read_config(struct compute_vm_task *worker, struct atl_error *err)

@@ -45,7 +45,6 @@ void compute_vm_task_done(struct compute_vm_task *worker);
  * Errors: ATL_E_CONFLICT the tree lock is held; ATL_E_ABSENT no such guest; ATL_E_STATE "VM is locked".
  */
 ATL_MUST_CHECK enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_error *err);
-void compute_vm_sleep(struct compute_vm_task *worker, atl_ns time);
 
 ATL_MUST_CHECK enum atl_code compute_vm_read_config(struct compute_vm_task *worker, struct atl_error *err);
 /* Writes worker->file. Errors: see compute_guest_write_file(). */

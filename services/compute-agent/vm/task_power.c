@@ -6,6 +6,7 @@
 
 #include "guest/hook.h"
 #include "io/fs.h"
+#include "task/wait.h"
 #include "tree/txn.h"
 #include "vm/replica_hooks.h"
 #include "vm/task.h"
@@ -63,13 +64,13 @@ const char *compute_vm_accelerator(struct compute_vm_task *worker)
     char path[4096];
     char accel[4] = "";
     (void)snprintf(path, sizeof path, "%s/compute-agent/accelerator", atl_task_state_dir(worker->task));
-    for (int tries = 0; tries < 150; tries++) {
+    struct atl_wait wait = atl_task_wait(worker->task, 150 * poll_period, poll_period);
+    do {
         (void)atl_fs_read_text(path, accel, sizeof accel,
                                &(const struct atl_fs_read_options){.truncate = true}, NULL);
         if (strlen(accel) == 3)
             return strcmp(accel, "kvm") == 0 ? "kvm" : "tcg";
-        compute_vm_sleep(worker, poll_period);
-    }
+    } while (atl_wait_pause(&wait));
     return "tcg";
 }
 
@@ -210,8 +211,8 @@ static enum atl_code resume_guest(struct compute_vm_task *worker, struct atl_err
     enum atl_code code = worker->driver->resume(worker->hypervisor, vmid, err);
     if (code != ATL_OK || !compute_pause_is_io(&pause))
         return code;
-    for (atl_ns waited = 0; waited < io_retry_time; waited += poll_period) {
-        compute_vm_sleep(worker, poll_period);
+    for (struct atl_wait wait = atl_task_wait(worker->task, io_retry_time, poll_period);
+         atl_wait_pause(&wait);) {
         pause = worker->driver->why_paused(worker->hypervisor, vmid);
         if (compute_pause_is_io(&pause))
             return atl_fail(err, ATL_E_STATE, NULL,
@@ -363,7 +364,7 @@ enum atl_code compute_vm_task_stopped(struct atl_task *task, const uint8_t *spec
 /* Waits until the guest has stopped. Errors: ATL_E_DEADLINE. */
 static enum atl_code wait_off(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + seconds * ATL_SECOND;
+    struct atl_wait wait = atl_wait_begin(seconds * ATL_SECOND, poll_period); /* the renewal notices a stop */
     for (;;) {
         enum compute_state state = COMPUTE_RUNNING;
         enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
@@ -372,9 +373,8 @@ static enum atl_code wait_off(struct compute_vm_task *worker, int64_t seconds, s
         code = compute_guest_renew_lock(&worker->guest, err);
         if (code != ATL_OK)
             return code;
-        if (atl_clock_monotonic() > end)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "VM quit/powerdown failed - got timeout");
-        compute_vm_sleep(worker, poll_period);
     }
 }
 

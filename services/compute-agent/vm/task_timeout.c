@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <time.h>
 
+#include "io/thread.h"
+
 static void *watch_deadline(void *user)
 {
     struct compute_vm_timeout *limit = user;
@@ -29,7 +31,7 @@ void compute_vm_timeout_begin(struct compute_vm_timeout *limit, const struct com
         return;
     limit->worker = worker;
     (void)sem_init(&limit->done, 0, 0);
-    int failed = pthread_create(&limit->thread, NULL, watch_deadline, limit);
+    int failed = atl_thread_start(&limit->thread, watch_deadline, limit);
     atl_assert(failed == 0); /* fatal, like running out of memory */
 }
 

@@ -9,6 +9,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "pure/volid.h"
+#include "task/wait.h"
 #include "vm/task.h"
 
 /* libvirt waits 5 s for each device. A slow guest gets the rest of this time, counted for the whole change.
@@ -51,14 +52,15 @@ static enum atl_code read_domain(struct compute_vm_task *worker, const char **re
  * reports DEVICE_REMOVED. */
 static enum atl_code await_release(const struct hot *hot, const char *name, struct atl_error *err)
 {
+    struct atl_wait wait =
+        atl_task_wait(hot->worker->task, hot->release_by - atl_clock_monotonic(), 100 * ATL_MS);
     for (;;) {
         const char *domain = "";
         enum atl_code code = read_domain(hot->worker, &domain, err);
         if (code != ATL_OK || !compute_domain_has(domain, name))
             return code;
-        if (atl_clock_monotonic() >= hot->release_by || atl_task_stopped(hot->worker->task))
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, name, "the guest has not released it");
-        compute_vm_sleep(hot->worker, 100 * ATL_MS);
     }
 }
 

@@ -12,9 +12,10 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
+#include "io/wait.h"
 
 #define DAEMON_TIMEOUT (15 * ATL_SECOND)
-enum { PAUSE_US = 50000 };
+enum { PAUSE_MS = 50 };
 
 static enum atl_code run_systemctl(const char *name, enum config_daemon_action action, struct atl_error *err)
 {
@@ -30,15 +31,14 @@ static enum atl_code run_systemctl(const char *name, enum config_daemon_action a
 }
 
 /* runsv reads one-letter commands from a FIFO, which has no reader while runsv is starting. */
-static bool send_to_runsv(const char *folder, char letter, atl_ns deadline)
+static bool send_to_runsv(const char *folder, char letter, struct atl_wait *wait)
 {
     char *path ATL_FREE_AT_EXIT = atl_format("%s/control", folder);
     for (;;) {
         const struct atl_fs_write_options fifo = {.open_flags = O_NONBLOCK};
         bool is_sent = atl_fs_write(path, &letter, 1, &fifo, NULL) == ATL_OK;
-        if (is_sent || atl_clock_monotonic() > deadline)
+        if (is_sent || !atl_wait_pause(wait))
             return is_sent;
-        (void)usleep(PAUSE_US);
     }
 }
 
@@ -56,12 +56,10 @@ enum atl_code config_daemon_set(const struct config_node_files *node_files, cons
         return run_systemctl(name, action, err);
     static const char letters[] = {'u', 'd', 't', 'd'};
     char *folder ATL_FREE_AT_EXIT = atl_format("%s/%s/supervise", node_files->supervisor, name);
-    atl_ns deadline = atl_clock_monotonic() + DAEMON_TIMEOUT;
-    bool done = send_to_runsv(folder, letters[action], deadline);
-    while (done && action == CONFIG_DAEMON_DOWN && has_pid(folder)) {
-        done = atl_clock_monotonic() < deadline;
-        (void)usleep(PAUSE_US);
-    }
+    struct atl_wait wait = atl_wait_begin(DAEMON_TIMEOUT, PAUSE_MS * ATL_MS);
+    bool done = send_to_runsv(folder, letters[action], &wait);
+    while (done && action == CONFIG_DAEMON_DOWN && has_pid(folder))
+        done = atl_wait_pause(&wait);
     return done ? ATL_OK
                 : atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                            "the supervisor did not carry out the command for %s in time", name);

@@ -10,13 +10,14 @@
 #include "cluster/address.h"
 #include "cluster/daemons.h"
 #include "cluster/task_internal.h"
+#include "io/wait.h"
 #include "member/member.h"
 #include "tree/drivers/seal.h"
 
 #define ETCD_TIMEOUT    (30 * ATL_SECOND)
 #define RESTART_TIMEOUT (90 * ATL_SECOND)
 #define QUORUM_TIMEOUT  (30 * ATL_SECOND)
-enum { PAUSE_US = 100000 };
+enum { PAUSE_MS = 100 };
 
 /* --- addresses --- */
 
@@ -111,13 +112,12 @@ enum atl_code config_cluster_task_reset(struct config_cluster_task *cluster_task
     pid_t old = ready_pid(cluster_task);
     if (old > 0 && kill(old, SIGTERM) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot signal config-store to restart");
-    atl_ns deadline = atl_clock_monotonic() + RESTART_TIMEOUT;
-    while (atl_clock_monotonic() < deadline) {
+    struct atl_wait wait = atl_wait_begin(RESTART_TIMEOUT, PAUSE_MS * ATL_MS);
+    do {
         pid_t now = ready_pid(cluster_task);
         if (now != 0 && now != old)
             return ATL_OK;
-        (void)usleep(PAUSE_US);
-    }
+    } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_DEADLINE, NULL, "config-store is not ready after its restart; see its log");
 }
 

@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "io/log.h"
+#include "io/thread.h"
 #include "pure/arena.h"
 #include "tree/drivers/backend.h"
 
@@ -255,7 +255,7 @@ enum atl_code config_disk_cache_open(struct atl_loop *loop, const char *state_di
     }
     (void)pthread_mutex_init(&cache->mutex, NULL);
     (void)pthread_cond_init(&cache->changed, NULL);
-    if (code == ATL_OK && pthread_create(&cache->thread, NULL, write_jobs, cache) != 0)
+    if (code == ATL_OK && atl_thread_start(&cache->thread, write_jobs, cache) != 0)
         code = atl_fail(&why, ATL_E_LIMIT, NULL,
                         "cannot start the thread that writes the local copy of the tree");
     cache->is_running = code == ATL_OK;

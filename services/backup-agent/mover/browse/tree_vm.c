@@ -8,6 +8,7 @@
 #include "browse.h"
 #include "io/fs.h"
 #include "io/random.h"
+#include "io/thread.h"
 
 enum {
     MARK_BYTES = 64,
@@ -143,7 +144,7 @@ static enum atl_code walk_path(struct backup_browse *browse, const char *path,
     browse->is_spent = true;
     if (code != ATL_OK)
         return code;
-    if (pthread_create(&thread, NULL, forward_answer, &exchange) != 0)
+    if (atl_thread_start(&thread, forward_answer, &exchange) != 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot start a thread");
     code = backup_browse_tar_walk(input, &path, 1, sink, err);
     if (code != ATL_OK)

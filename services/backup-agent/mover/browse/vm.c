@@ -15,6 +15,7 @@
 #include "backup/format/nbd.h"
 #include "browse.h"
 #include "io/fs.h"
+#include "io/thread.h"
 #include "vm_scripts.h"
 
 enum { LOG_BYTES = 65536 };
@@ -127,7 +128,7 @@ static bool pass_disks(struct backup_browse *browse, struct launch *launch)
         pthread_t thread;
         launch->argv[launch->argc++] = browse->parts[i].name;
         *disk = (struct disk){browse, &browse->parts[i], pass_socket(browse, launch)};
-        if (disk->fd < 0 || pthread_create(&thread, NULL, serve_disk, disk) != 0)
+        if (disk->fd < 0 || atl_thread_start(&thread, serve_disk, disk) != 0)
             return false;
         pthread_detach(thread);
     }

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <pthread.h>
 #include <pwd.h>
 #include <signal.h>
 #include <string.h>
@@ -17,6 +16,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "image.h"
 #include "io/fs.h"
+#include "io/thread.h"
 #include "pure/codec.h"
 
 enum { JOB_MAX = 4 << 20, NEW_ARCHIVE_FD = 3 };
@@ -80,7 +80,7 @@ static enum atl_code end_with_parent(pid_t parent, struct atl_error *err)
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGTERM);
     if (pthread_sigmask(SIG_BLOCK, &signals, NULL) != 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 ||
-        getppid() != parent || pthread_create(&thread, NULL, wait_for_stop, &signals) != 0)
+        getppid() != parent || atl_thread_start(&thread, wait_for_stop, &signals) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "cannot follow the parent process");
     return ATL_OK;
 }

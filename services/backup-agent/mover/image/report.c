@@ -2,10 +2,10 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "image.h"
+#include "io/wait.h"
 
 static const atl_ns progress_period = 200 * ATL_MS;
 
@@ -46,7 +46,5 @@ void backup_image_throttle(const struct backup_image_job *job, size_t size)
     if (due < now - ATL_SECOND) /* a pause earns no more than a short burst */
         due = now;
     due += (atl_ns)((double)size / 1024 / (double)job->spec->limit_kib_s * (double)ATL_SECOND);
-    const struct timespec pause = {.tv_sec = (due - now) / ATL_SECOND, .tv_nsec = (due - now) % ATL_SECOND};
-    if (due > now)
-        (void)nanosleep(&pause, NULL);
+    (void)atl_wait_sleep(due - now, NULL);
 }

@@ -1,7 +1,6 @@
 /* A read-only NBD server for the disks of a backup. QEMU uses it as their backing image in a live restore. */
 #include <endian.h>
 #include <errno.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 #include "backup/format/nbd.h"
 #include "image.h"
 #include "io/fs.h"
+#include "io/thread.h"
 
 #define SERVER_MAGIC       UINT64_C(0x4e42444d41474943)
 #define OPTION_MAGIC       UINT64_C(0x49484156454f5054)
@@ -149,7 +149,7 @@ enum atl_code backup_image_serve(const struct backup_image_job *job, backup_imag
         pthread_t thread;
         struct client *client = atl_new0(struct client);
         *client = next;
-        if (++client_count > CLIENTS_MAX || pthread_create(&thread, NULL, serve_client, client) != 0) {
+        if (++client_count > CLIENTS_MAX || atl_thread_start(&thread, serve_client, client) != 0) {
             free(client);
             return atl_fail(err, ATL_E_LIMIT, NULL, "QEMU has opened too many connections");
         }

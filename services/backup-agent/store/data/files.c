@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "io/wait.h"
+
 enum { LOCK_STEP_MS = 10 };
 
 enum atl_code backup_fail_errno(struct atl_error *err, const char *verb, const char *path)
@@ -106,13 +108,14 @@ enum atl_code backup_path_lock(int fd, const char *path, struct backup_lock lock
     if (own_fd < 0)
         return backup_fail_errno(err, "open", path);
     int operation = (lock.exclusive ? LOCK_EX : LOCK_SH) | (lock.wait_ms >= 0 ? LOCK_NB : 0);
-    for (int waited_ms = 0; flock(own_fd, operation) != 0; waited_ms += LOCK_STEP_MS) {
+    struct atl_wait wait =
+        atl_wait_begin(lock.wait_ms >= 0 ? lock.wait_ms * ATL_MS : ATL_NO_TIMEOUT, LOCK_STEP_MS * ATL_MS);
+    while (flock(own_fd, operation) != 0) {
         if (errno != EWOULDBLOCK && errno != EINTR)
             return backup_fail_errno(err, "lock", path);
-        if (lock.wait_ms >= 0 && waited_ms >= lock.wait_ms)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_CONFLICT, NULL, "'%s' is in use by a backup, a restore or a sync",
                             path);
-        usleep(LOCK_STEP_MS * 1000);
     }
     struct stat locked;
     struct stat named;

@@ -1,13 +1,12 @@
 /* HTTP/2 for a session. This thread speaks the protocol; others check, write and read the chunks. */
 #include <nghttp2/nghttp2.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "io/pool.h"
 #include "store/server/server.h"
 #include "store/work/work.h"
 
@@ -27,8 +26,10 @@ enum {
 };
 
 struct stream {
+    struct atl_pool_job pool_job; /* must be the first member */
+    struct server *server;
     struct stream *next;       /* in the list of all streams */
-    struct stream *next_ready; /* in one queue */
+    struct stream *next_ready; /* in the queue `received` */
     int32_t id;
     bool is_busy;   /* it is in a queue, or a thread works on it */
     bool is_closed; /* nghttp2 has forgotten it */
@@ -50,17 +51,10 @@ struct server {
     struct queue received;
     struct atl_buf output;
     size_t buffered_bytes;
-    size_t job_count;
+    struct atl_pool *pool;
+    bool stops;
     struct atl_buf spares[JOBS_MAX]; /* large buffers of earlier requests; new ones cost page faults */
     size_t spare_count;
-
-    pthread_t threads[BACKUP_THREADS_MAX];
-    size_t thread_count;
-    int wake_fd;
-    pthread_mutex_t mutex; /* for the rest */
-    pthread_cond_t has_work, has_result;
-    struct queue waiting, finished;
-    bool stops;
 };
 
 static void push(struct queue *queue, struct stream *stream)
@@ -76,30 +70,6 @@ static struct stream *pop(struct queue *queue)
     if (stream != NULL)
         queue->first = stream->next_ready;
     return stream;
-}
-
-static void *run_thread(void *user)
-{
-    struct server *server = user;
-    struct backup_checker checker = {0};
-    pthread_mutex_lock(&server->mutex);
-    while (!server->stops) {
-        struct stream *stream = pop(&server->waiting);
-        if (stream == NULL) {
-            pthread_cond_wait(&server->has_work, &server->mutex);
-            continue;
-        }
-        pthread_mutex_unlock(&server->mutex);
-        stream->call.error.code =
-            backup_session_move_chunk(server->session, &stream->call, &stream->job, &checker);
-        pthread_mutex_lock(&server->mutex);
-        push(&server->finished, stream);
-        pthread_cond_signal(&server->has_result);
-        (void)eventfd_write(server->wake_fd, 1);
-    }
-    pthread_mutex_unlock(&server->mutex);
-    backup_checker_done(&checker);
-    return NULL;
 }
 
 static void count_buffered(struct server *server, struct stream *stream, size_t bytes)
@@ -285,22 +255,26 @@ static void answer(struct server *server, struct stream *stream)
         (void)nghttp2_session_terminate_session(server->h2, NGHTTP2_INTERNAL_ERROR);
 }
 
-/* Answers the finished jobs, and waits until at most `allowed` are left. */
-static void collect_jobs(struct server *server, size_t allowed)
+static void move_chunk(struct atl_pool_job *pool_job)
 {
-    while (server->job_count > 0) {
-        pthread_mutex_lock(&server->mutex);
-        while (server->finished.first == NULL && server->job_count > allowed)
-            pthread_cond_wait(&server->has_result, &server->mutex);
-        struct stream *stream = pop(&server->finished);
-        pthread_mutex_unlock(&server->mutex);
-        if (stream == NULL)
-            return;
-        server->job_count--;
-        if (stream->call.error.code == ATL_OK)
-            backup_session_end_chunk(server->session, &stream->job);
-        answer(server, stream);
-    }
+    struct stream *stream = (struct stream *)pool_job;
+    stream->call.error.code =
+        backup_session_move_chunk(stream->server->session, &stream->call, &stream->job, pool_job->local);
+}
+
+static void on_chunk_moved(struct atl_pool_job *pool_job)
+{
+    struct stream *stream = (struct stream *)pool_job;
+    if (stream->server->stops)
+        return;
+    if (stream->call.error.code == ATL_OK)
+        backup_session_end_chunk(stream->server->session, &stream->job);
+    answer(stream->server, stream);
+}
+
+static void free_checker(void *local)
+{
+    backup_checker_done(local);
 }
 
 static void dispatch(struct server *server, struct stream *stream)
@@ -311,20 +285,19 @@ static void dispatch(struct server *server, struct stream *stream)
     if (call->error.code != ATL_OK || stream->is_closed || check_buffered(server, call) != ATL_OK) {
         answer(server, stream);
     } else if (!backup_session_is_chunk_call(server->session, call)) {
-        collect_jobs(server, 0);
+        atl_pool_collect(server->pool, 0);
         call->error.code = backup_session_serve(server->session, call);
         answer(server, stream);
     } else if (backup_session_begin_chunk(server->session, call, &stream->job) != ATL_OK) {
         answer(server, stream);
     } else {
-        collect_jobs(server, JOBS_MAX - 1);
-        server->job_count++;
+        atl_pool_collect(server->pool, JOBS_MAX - 1);
         if (call->body.length == 0) /* a download */
             take_spare(server, &call->reply);
-        pthread_mutex_lock(&server->mutex);
-        push(&server->waiting, stream);
-        pthread_cond_signal(&server->has_work);
-        pthread_mutex_unlock(&server->mutex);
+        stream->pool_job = (struct atl_pool_job){.run = move_chunk, .done = on_chunk_moved};
+        stream->server = server;
+        if (atl_pool_add(server->pool, &stream->pool_job, &call->error) != ATL_OK)
+            answer(server, stream);
     }
 }
 
@@ -356,7 +329,7 @@ static bool take_input(struct server *server, const void *bytes, size_t size)
         if (!send_output(server))
             return false;
     }
-    collect_jobs(server, SIZE_MAX);
+    atl_pool_collect(server->pool, SIZE_MAX);
     return send_output(server) &&
            (nghttp2_session_want_read(server->h2) != 0 || nghttp2_session_want_write(server->h2) != 0);
 }
@@ -390,37 +363,24 @@ static bool open_h2(struct server *server)
 
 void backup_h2_serve(struct backup_connection *connection, struct backup_session *session)
 {
-    struct server server = {.connection = connection,
-                            .session = session,
-                            .wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
-                            .mutex = PTHREAD_MUTEX_INITIALIZER,
-                            .has_work = PTHREAD_COND_INITIALIZER,
-                            .has_result = PTHREAD_COND_INITIALIZER};
-    while (server.wake_fd >= 0 && server.thread_count < backup_thread_count() &&
-           pthread_create(&server.threads[server.thread_count], NULL, run_thread, &server) == 0)
-        server.thread_count++;
-    bool goes_on = server.thread_count > 0 && open_h2(&server) &&
-                   take_input(&server, connection->input.data, connection->input.length);
+    const struct atl_pool_options options = {.threads = backup_thread_count(),
+                                             .queue_max = JOBS_MAX,
+                                             .local_size = sizeof(struct backup_checker),
+                                             .local_done = free_checker};
+    struct server server = {.connection = connection, .session = session, .pool = atl_pool_new(&options)};
+    bool goes_on = open_h2(&server) && take_input(&server, connection->input.data, connection->input.length);
     while (goes_on) {
         char bytes[16384]; /* one TLS record */
-        eventfd_t count = 0;
         backup_socket_set_timeout(&connection->socket, SILENCE_TIMEOUT);
-        ssize_t size = backup_socket_read(&connection->socket, bytes, sizeof bytes, server.wake_fd);
-        if (size == 0)
-            (void)eventfd_read(server.wake_fd, &count);
+        ssize_t size = backup_socket_read(&connection->socket, bytes, sizeof bytes, atl_pool_fd(server.pool));
         goes_on = size >= 0 && take_input(&server, bytes, (size_t)size);
     }
-    pthread_mutex_lock(&server.mutex);
     server.stops = true;
-    pthread_cond_broadcast(&server.has_work);
-    pthread_mutex_unlock(&server.mutex);
-    while (server.thread_count > 0)
-        pthread_join(server.threads[--server.thread_count], NULL);
+    (void)atl_pool_free(&server.pool);
     nghttp2_session_del(server.h2);
     while (server.streams != NULL)
         free_stream(&server, server.streams);
     while (server.spare_count > 0)
         atl_buf_done(&server.spares[--server.spare_count]);
     atl_buf_done(&server.output);
-    atl_close_ptr(&server.wake_fd);
 }

@@ -1,12 +1,11 @@
 /* The log, the progress and the threads of long operations; see work.h. */
 #include "store/work/work.h"
 
-#include <pthread.h>
-#include <sched.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "io/thread.h"
 #include "task/task.h"
 
 enum { THREADS_MIN = 4 };
@@ -52,8 +51,7 @@ enum atl_code backup_work_progress(const struct backup_work *work, double done, 
 
 unsigned int backup_thread_count(void)
 {
-    cpu_set_t cores;
-    int count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 0;
+    size_t count = atl_core_count();
     if (count > BACKUP_THREADS_MAX)
         return BACKUP_THREADS_MAX;
     return count < THREADS_MIN ? THREADS_MIN : (unsigned int)count;
@@ -97,14 +95,11 @@ enum atl_code backup_work_parallel(const struct backup_work *work, const struct 
                                    struct atl_error *err)
 {
     struct run run = {.parallel = parallel};
-    pthread_t threads[BACKUP_THREADS_MAX];
-    size_t count = 0;
-    while (count + 1 < backup_thread_count() && count + 1 < parallel->count &&
-           pthread_create(&threads[count], NULL, run_thread, &run) == 0)
-        count++;
+    struct atl_threads helpers = {0};
+    size_t count = parallel->count < backup_thread_count() ? parallel->count : backup_thread_count();
+    atl_threads_grow(&helpers, count > 0 ? count - 1 : 0, run_thread, &run);
     take_items(&run, work);
-    while (count > 0)
-        pthread_join(threads[--count], NULL);
+    (void)atl_threads_join(&helpers, 0);
     if (err != NULL && atomic_load(&run.failed))
         *err = run.error;
     return run.error.code;

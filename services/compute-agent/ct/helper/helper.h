@@ -66,7 +66,4 @@ ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run(const char *root, const Atol
 ATL_MUST_CHECK enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given,
                                                     struct atl_error *err);
 
-/* Runs a program of the host, with its output on stderr. Errors: ATL_E_IO with its exit code. */
-ATL_MUST_CHECK enum atl_code compute_ct_run_program(char *const *arguments, struct atl_error *err);
-
 #endif

@@ -14,6 +14,7 @@
 
 #include "ct/helper/helper.h"
 #include "io/fs.h"
+#include "io/process.h"
 
 enum { LOOP_TRIES = 64, PATH_BYTES = 4096 };
 
@@ -128,14 +129,8 @@ static enum atl_code format_image(const char *source, uint32_t id, struct atl_er
 {
     char owner[64];
     (void)snprintf(owner, sizeof owner, "root_owner=%" PRIu32 ":%" PRIu32 ",discard", id, id);
-    char program[] = "mkfs.ext4";
-    char quiet[] = "-qF";
-    char option[] = "-E";
-    char mmp[] = "-m";
-    char none[] = "0";
-    ATL_FREE_AT_EXIT char *path = atl_strdup(source);
-    char *const arguments[] = {program, quiet, mmp, none, option, owner, path, NULL};
-    return compute_ct_run_program(arguments, err);
+    const char *const argv[] = {"mkfs.ext4", "-qF", "-m", "0", "-E", owner, source, NULL};
+    return atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
 }
 
 /* Gives a volume the owner and mode of the folder that it will cover, if the root file system has one. */

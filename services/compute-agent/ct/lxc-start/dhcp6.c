@@ -15,6 +15,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/random.h"
+#include "io/wait.h"
 
 enum { CLIENT_PORT = 546, SERVER_PORT = 547, TRIES = 4, PACKET_MAX = 2048, RETRY_S = 1 };
 
@@ -92,7 +93,7 @@ static void hold_lease(const char *interface)
     bool is_bound = fd >= 0 && bind_to_interface(&client) && run_exchange(&client, COMPUTE_DHCP6_SOLICIT) &&
                     run_exchange(&client, COMPUTE_DHCP6_REQUEST);
     while (is_bound && set_address(&client)) {
-        (void)sleep(client.exchange.lease.renew_s); /* an early renewal does no harm */
+        (void)atl_wait_sleep(client.exchange.lease.renew_s * ATL_SECOND, NULL);
         is_bound = run_exchange(&client, COMPUTE_DHCP6_RENEW);
     }
 }
@@ -101,6 +102,6 @@ void compute_ct_dhcp6_main(const char *interface)
 {
     for (;;) {
         hold_lease(interface);
-        (void)sleep(RETRY_S);
+        (void)atl_wait_sleep(RETRY_S * ATL_SECOND, NULL);
     }
 }

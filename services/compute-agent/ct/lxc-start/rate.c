@@ -7,17 +7,18 @@
 
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
+#include "io/process.h"
 #include "pure/arena.h"
 
 enum { WORDS_MAX = 24, BURST_BYTES_MIN = 128 * 1024, BURSTS_PER_SECOND = 50 };
 
 bool compute_ct_run_line(char *line, struct atl_error *err)
 {
-    char *words[WORDS_MAX + 1] = {0};
+    const char *words[WORDS_MAX + 1] = {0};
     char *rest = line;
     for (size_t i = 0; i < WORDS_MAX && rest != NULL; i++)
         words[i] = strsep(&rest, " ");
-    return compute_ct_run_program(words, err) == ATL_OK;
+    return atl_process_run(&(const struct atl_process_options){.argv = words}, NULL, NULL, err) == ATL_OK;
 }
 
 static bool limit_outgoing(const char *interface, uint64_t bytes_s, struct atl_error *err)

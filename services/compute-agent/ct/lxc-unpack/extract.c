@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "ct/lxc-unpack/unpack.h"
+#include "io/wait.h"
 
 enum {
     ENTRIES_MAX = 10000000,
@@ -69,25 +69,17 @@ void compute_ct_remove_tree(const char *path)
     (void)nftw(path, remove_one, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS); /* may not exist */
 }
 
-static atl_ns read_clock(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now); /* cannot fail */
-    return now.tv_sec * ATL_SECOND + now.tv_nsec;
-}
-
 /* Sleeps until the bytes written so far are within the bandwidth limit. */
 static void limit_bandwidth(struct compute_ct_unpack *unpack, size_t size)
 {
     if (unpack->spec->limit_kib_s == 0)
         return;
     if (unpack->started == 0)
-        unpack->started = read_clock();
+        unpack->started = atl_clock_monotonic();
     unpack->written_bytes += size;
     double seconds = (double)unpack->written_bytes / 1024 / (double)unpack->spec->limit_kib_s;
     atl_ns due = unpack->started + (atl_ns)(seconds * (double)ATL_SECOND);
-    const struct timespec until = {.tv_sec = due / ATL_SECOND, .tv_nsec = due % ATL_SECOND};
-    (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL); /* the next block catches up */
+    (void)atl_wait_sleep(due - atl_clock_monotonic(), NULL);
 }
 
 /* Adds the errno text, because libarchive often reports only "Can't create". */

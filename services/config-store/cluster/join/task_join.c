@@ -8,12 +8,13 @@
 #include "cluster/daemons.h"
 #include "cluster/task_internal.h"
 #include "rest/peer.h"
+#include "task/wait.h"
 #include "tree/drivers/seal.h"
 
 #define ADMISSION_TIMEOUT (60 * ATL_SECOND)
 #define PROMOTE_TIMEOUT   (120 * ATL_SECOND) /* much longer than the deadline of the admitting node */
 #define RESUME_TIMEOUT    (10 * ATL_SECOND)  /* a removed etcd member exits within this time */
-enum { SECRET_MAX = 1024, RETRY_PAUSE_US = 500000 };
+enum { SECRET_MAX = 1024, RETRY_PAUSE_MS = 500 };
 
 /* --- requests --- */
 
@@ -42,7 +43,7 @@ static enum atl_code request_admission(struct config_cluster_task *cluster_task,
     const char *path =
         atl_arena_format(&cluster_task->arena, "/cluster/config/%s/%s",
                          cluster_task->spec->secret != NULL ? "admit" : "nodes", cluster_task->spec->node);
-    atl_ns deadline = atl_clock_monotonic() + ADMISSION_TIMEOUT;
+    struct atl_wait wait = atl_task_wait(cluster_task->task, ADMISSION_TIMEOUT, RETRY_PAUSE_MS * ATL_MS);
     bool is_logged = false;
     for (;;) {
         add_params(cluster_task, peer, csr);
@@ -57,13 +58,11 @@ static enum atl_code request_admission(struct config_cluster_task *cluster_task,
             code =
                 atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s answered: %s", cluster_task->spec->endpoint, busy);
         json_object_put(data);
-        if (code != ATL_E_UNAVAILABLE || atl_clock_monotonic() > deadline ||
-            atl_task_stopped(cluster_task->task))
+        if (code != ATL_E_UNAVAILABLE || !atl_wait_pause(&wait))
             return code;
         if (!is_logged)
             atl_task_log(cluster_task->task, "%s; trying again", err->text);
         is_logged = true;
-        (void)usleep(RETRY_PAUSE_US);
     }
 }
 

@@ -11,12 +11,13 @@
 #include "cluster/local_etcd.h"
 #include "cluster/secrets/pki.h"
 #include "cluster/witness/witness.h"
+#include "io/wait.h"
 #include "rest/peer.h"
 
 #define BUSY_LIMIT  (120 * ATL_SECOND)
 #define TAKEN_LIMIT (15 * ATL_SECOND)
 #define VOTE_LIMIT  (60 * ATL_SECOND)
-enum { PAUSE_US = 200000 };
+enum { PAUSE_MS = 200 };
 
 struct join_op {
     struct config_node_files current; /* DIR */
@@ -43,7 +44,7 @@ static enum atl_code request_admission(const struct join_op *join_op, const char
                                        struct json_object **ret_data, struct atl_error *err)
 {
     struct atl_peer *peer = atl_peer_new(join_op->token.endpoint, join_op->token.fingerprint);
-    atl_ns deadline = atl_clock_monotonic() + BUSY_LIMIT;
+    struct atl_wait wait = atl_wait_begin(BUSY_LIMIT, PAUSE_MS * ATL_MS);
     enum atl_code code = ATL_OK;
     for (;;) {
         atl_peer_param(peer, "secret", join_op->token.secret);
@@ -52,13 +53,12 @@ static enum atl_code request_admission(const struct join_op *join_op, const char
         const char *busy = code == ATL_OK ? atl_peer_text(*ret_data, "busy") : NULL;
         if (busy == NULL)
             break;
-        if (atl_clock_monotonic() > deadline)
+        if (!atl_wait_pause(&wait))
             code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s", busy);
         json_object_put(*ret_data);
         *ret_data = NULL;
         if (code != ATL_OK)
             break;
-        (void)usleep(PAUSE_US);
     }
     atl_peer_free(&peer);
     return code;
@@ -172,14 +172,13 @@ static enum atl_code wait_for_vote(struct join_op *join_op, struct atl_error *er
 {
     struct atl_buf endpoint ATL_BUF_AT_EXIT = {0};
     struct atl_grpc *channel = NULL;
-    atl_ns deadline = atl_clock_monotonic() + TAKEN_LIMIT;
-    while (has_conf(&join_op->next) && atl_clock_monotonic() < deadline)
-        (void)usleep(PAUSE_US);
-    if (has_conf(&join_op->next))
-        return atl_fail(
-            err, ATL_E_DEADLINE, NULL,
-            "admitted, but 'atoll-witness serve' is not running on '%s': start it within a minute",
-            join_op->current.dir);
+    struct atl_wait wait = atl_wait_begin(TAKEN_LIMIT, PAUSE_MS * ATL_MS);
+    while (has_conf(&join_op->next))
+        if (!atl_wait_pause(&wait))
+            return atl_fail(
+                err, ATL_E_DEADLINE, NULL,
+                "admitted, but 'atoll-witness serve' is not running on '%s': start it within a minute",
+                join_op->current.dir);
     if (is_removed(join_op))
         return fail_removed(err);
     struct atl_loop *loop = atl_loop_new();
