@@ -10,60 +10,41 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
-#include "move/move.h"
 #include "task/wait.h"
 #include "vm/bitmaps.h"
-#include "vm/json.h"
+#include "vm/qmp.h"
 
 /* The name of each node is one of these, followed by the name of the disk's node. */
-#define SCRATCH     "bks-"
-#define FILTER      "bkf-"
-#define VIEW        "bkv-"
-#define EXPORT      "backup-"
-#define CHANGES     "changes"
+#define SCRATCH "bks-"
+#define FILTER  "bkf-"
+#define VIEW    "bkv-"
+#define EXPORT  "backup-"
+#define CHANGES "changes"
 
-#define QUERY_NODES "{\"execute\":\"query-named-block-nodes\",\"arguments\":{\"flat\":true}}"
-
-enum { FDSET = 7100, ARGUMENTS_MAX = 1024, REMOVE_TRIES = 600 };
-
-/* The arguments are JSON with ' in place of ". */
-__attribute__((format(printf, 4, 5))) static enum atl_code run(struct compute_vm_task *worker,
-                                                               struct atl_error *err, const char *command,
-                                                               const char *format, ...)
-{
-    char text[ARGUMENTS_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
-        *quote = '"';
-    return compute_move_command(worker, command, text, err);
-}
-
-static enum atl_code query(struct compute_vm_task *worker, const char *command, struct json_object **ret_list,
-                           struct atl_error *err)
-{
-    ATL_FREE_AT_EXIT char *answer = NULL;
-    enum atl_code code = worker->driver->qmp(worker->hypervisor, worker->spec->vmid, command, &answer, err);
-    if (code != ATL_OK)
-        return code;
-    COMPUTE_JSON_AT_EXIT struct json_object *json = json_tokener_parse(answer);
-    *ret_list = json_object_get(compute_json_member(json, "return"));
-    return *ret_list != NULL ? ATL_OK : atl_fail(err, ATL_E_IO, NULL, "QEMU rejected a query: %s", answer);
-}
+enum { FDSET = 7100, REMOVE_TRIES = 600 };
 
 static bool has_prefix(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static const char *add_prefix(struct compute_vm_task *worker, const char *prefix, const char *name)
+{
+    return atl_arena_format(&worker->arena, "%s%s", prefix, name);
+}
+
+static enum atl_code attach_device(struct compute_vm_task *worker, const char *device, const char *node,
+                                   struct atl_error *err)
+{
+    return compute_qmp_run(
+        worker, "qom-set",
+        COMPUTE_JSON({"path", .text = device}, {"property", .text = "drive"}, {"value", .text = node}), err);
 }
 
 /* `qdev` is a path, or the id of the device. */
@@ -82,7 +63,7 @@ static enum atl_code find_disk(struct compute_vm_task *worker, struct compute_vm
     COMPUTE_JSON_AT_EXIT struct json_object *blocks = NULL;
     const char *name = source->disk->name;
     const char *folder = atl_arena_format(&worker->arena, "/machine/peripheral/ua-%s/", name);
-    enum atl_code code = query(worker, "{\"execute\":\"query-block\"}", &blocks, err);
+    enum atl_code code = compute_qmp_query(worker, "query-block", NULL, &blocks, err);
     for (size_t i = 0; i < compute_json_count(blocks); i++) {
         struct json_object *block = json_object_array_get_idx(blocks, i);
         struct json_object *node = compute_json_member(block, "inserted");
@@ -97,8 +78,7 @@ static enum atl_code find_disk(struct compute_vm_task *worker, struct compute_vm
             return atl_fail(err, ATL_E_IO, NULL, "%s: cannot back up QEMU's block driver '%s'", name, driver);
         source->device = path;
         source->node = atl_arena_strdup(&worker->arena, compute_json_text(node, "node-name"));
-        source->image->size_bytes =
-            json_object_get_uint64(compute_json_member(compute_json_member(node, "image"), "virtual-size"));
+        source->image->size_bytes = compute_json_number(compute_json_member(node, "image"), "virtual-size");
         compute_vm_choose_bitmap(worker, source, compute_json_member(node, "dirty-bitmaps"));
         return ATL_OK;
     }
@@ -124,17 +104,10 @@ enum atl_code compute_vm_export_begin(struct compute_vm_task *worker, struct atl
     enum atl_code code = compute_vm_export_end(worker, false, err); /* after an unlock by hand */
     if (code != ATL_OK)
         return code;
-    code = run(worker, &error, "nbd-server-start", "{'addr':{'type':'unix','data':{'path':'%s'}}}",
-               compute_vm_socket_path(worker, "nbd.sock"));
+    code = compute_qmp_start_nbd(worker, compute_vm_socket_path(worker, "nbd.sock"), &error);
     if (code == ATL_OK || strstr(error.text, "already running") != NULL)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
-}
-
-static enum atl_code pass_fd(struct compute_vm_task *worker, const char *command, int fd,
-                             struct atl_error *err)
-{
-    return worker->driver->volumes->qmp_with_fd(worker->hypervisor, worker->spec->vmid, command, fd, err);
 }
 
 /* Each disk needs its own set: QEMU does not close the descriptors of a set while the guest is paused. */
@@ -149,31 +122,37 @@ static int fdset_of(const char *drive)
 static enum atl_code add_nodes(struct compute_vm_task *worker, const struct compute_vm_source *source,
                                struct atl_error *err)
 {
-    const char *node = source->node;
+    const char *scratch = add_prefix(worker, SCRATCH, source->node);
+    const char *filter = add_prefix(worker, FILTER, source->node);
     const char *discard = source->disk->drive->discard;
     int fdset = fdset_of(source->disk->name);
-    const char *add_fd =
-        atl_arena_format(&worker->arena, "{\"execute\":\"add-fd\",\"arguments\":{\"fdset-id\":%d}}", fdset);
-    enum atl_code code = pass_fd(worker, add_fd, source->scratch_fd, err);
+    enum atl_code code = compute_qmp_pass_fd(worker, "add-fd",
+                                             COMPUTE_JSON({"fdset-id", .json = json_object_new_int64(fdset)}),
+                                             source->scratch_fd, err);
+    if (code != ATL_OK)
+        return code;
+    const char *file = atl_arena_format(&worker->arena, "/dev/fdset/%d", fdset);
+    struct json_object *node =
+        COMPUTE_JSON({"driver", .text = "file"}, {"node-name", .text = scratch}, {"filename", .text = file},
+                     {"locking", .text = "off"}, {"discard", .text = "unmap"},
+                     {"cache", .json = COMPUTE_JSON({"no-flush", .json = json_object_new_boolean(true)})});
+    code = compute_qmp_run(worker, "blockdev-add", node, err);
+    if (code != ATL_OK)
+        return code;
+    node =
+        COMPUTE_JSON({"driver", .text = "copy-before-write"}, {"node-name", .text = filter},
+                     {"file", .text = source->node}, {"target", .text = scratch},
+                     {"on-cbw-error", .text = "break-snapshot"},
+                     {"discard", .text = discard != NULL && strcmp(discard, "on") == 0 ? "unmap" : "ignore"});
+    code = compute_qmp_run(worker, "blockdev-add", node, err);
     if (code == ATL_OK)
-        code = run(worker, err, "blockdev-add",
-                   "{'driver':'file','node-name':'" SCRATCH "%s','filename':'/dev/fdset/%d','locking':'off',"
-                   "'discard':'unmap','cache':{'no-flush':true}}",
-                   node, fdset);
-    if (code == ATL_OK)
-        code = run(worker, err, "blockdev-add",
-                   "{'driver':'copy-before-write','node-name':'" FILTER "%s','file':'%s','target':'" SCRATCH
-                   "%s','on-cbw-error':'break-snapshot','discard':'%s'}",
-                   node, node, node, discard != NULL && strcmp(discard, "on") == 0 ? "unmap" : "ignore");
-    if (code == ATL_OK)
-        code = run(worker, err, "qom-set", "{'path':'%s','property':'drive','value':'" FILTER "%s'}",
-                   source->device, node);
-    if (code == ATL_OK)
-        code = run(worker, err, "blockdev-add",
-                   "{'driver':'snapshot-access','node-name':'" VIEW "%s','file':'" FILTER
-                   "%s','discard':'unmap'}",
-                   node, node);
-    return code;
+        code = attach_device(worker, source->device, filter, err);
+    if (code != ATL_OK)
+        return code;
+    node = COMPUTE_JSON({"driver", .text = "snapshot-access"},
+                        {"node-name", .text = add_prefix(worker, VIEW, source->node)},
+                        {"file", .text = filter}, {"discard", .text = "unmap"});
+    return compute_qmp_run(worker, "blockdev-add", node, err);
 }
 
 /* The old bitmap keeps recording until the backup is complete. The export gets a frozen copy of it. */
@@ -181,23 +160,29 @@ static enum atl_code add_bitmaps(struct compute_vm_task *worker, const struct co
                                  struct atl_error *err)
 {
     struct atl_error error = {0};
-    if (run(worker, &error, "block-dirty-bitmap-add",
-            "{'node':'%s','name':'%s','granularity':%d,'persistent':%s}", source->node,
-            compute_vm_new_bitmap(worker, source), COMPUTE_BITMAP_GRANULARITY,
-            strcmp(source->format, "qcow2") == 0 ? "true" : "false") != ATL_OK)
+    struct json_object *bitmap =
+        COMPUTE_JSON({"node", .text = source->node}, {"name", .text = compute_vm_new_bitmap(worker, source)},
+                     {"granularity", .json = json_object_new_int64(COMPUTE_BITMAP_GRANULARITY)},
+                     {"persistent", .json = json_object_new_boolean(strcmp(source->format, "qcow2") == 0)});
+    if (compute_qmp_run(worker, "block-dirty-bitmap-add", bitmap, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s: the next backup reads the whole disk: %s", source->disk->name,
                       error.text);
-    if (source->image->bitmap == NULL)
+    const char *old = source->image->bitmap;
+    if (old == NULL)
         return ATL_OK;
-    enum atl_code code = run(worker, err, "block-dirty-bitmap-add",
-                             "{'node':'" VIEW "%s','name':'" CHANGES "','granularity':%d,'disabled':true}",
-                             source->node, COMPUTE_BITMAP_GRANULARITY);
-    if (code == ATL_OK)
-        code = run(worker, err, "block-dirty-bitmap-merge",
-                   "{'node':'" VIEW "%s','target':'" CHANGES "','bitmaps':[{'node':'%s','name':'%s'}]}",
-                   source->node, source->node, source->image->bitmap);
     source->image->bitmap = atl_arena_strdup(&worker->arena, CHANGES);
-    return code;
+    const char *view = add_prefix(worker, VIEW, source->node);
+    bitmap = COMPUTE_JSON({"node", .text = view}, {"name", .text = CHANGES},
+                          {"granularity", .json = json_object_new_int64(COMPUTE_BITMAP_GRANULARITY)},
+                          {"disabled", .json = json_object_new_boolean(true)});
+    enum atl_code code = compute_qmp_run(worker, "block-dirty-bitmap-add", bitmap, err);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *sources =
+        COMPUTE_JSON_LIST(COMPUTE_JSON({"node", .text = source->node}, {"name", .text = old}));
+    return compute_qmp_run(
+        worker, "block-dirty-bitmap-merge",
+        COMPUTE_JSON({"node", .text = view}, {"target", .text = CHANGES}, {"bitmaps", .json = sources}), err);
 }
 
 enum atl_code compute_vm_export_add(struct compute_vm_task *worker, struct compute_vm_source *source,
@@ -211,12 +196,16 @@ enum atl_code compute_vm_export_add(struct compute_vm_task *worker, struct compu
     if (code != ATL_OK)
         return code;
     pb_backup_image_disk_set_trim(source->image, has_view);
+    struct json_object *bitmaps = source->image->bitmap != NULL
+                                      ? COMPUTE_JSON_LIST(json_object_new_string(CHANGES))
+                                      : json_object_new_array();
     /* A view accepts only trims, but these need a writable export. */
-    return run(worker, err, "block-export-add",
-               "{'type':'nbd','id':'" EXPORT
-               "%s','node-name':'%s%s','name':'%s','writable':%s,'bitmaps':[%s]}",
-               source->disk->name, has_view ? VIEW : "", source->node, source->image->device,
-               has_view ? "true" : "false", source->image->bitmap != NULL ? "'" CHANGES "'" : "");
+    struct json_object *export =
+        COMPUTE_JSON({"type", .text = "nbd"}, {"id", .text = add_prefix(worker, EXPORT, source->disk->name)},
+                     {"node-name", .text = add_prefix(worker, has_view ? VIEW : "", source->node)},
+                     {"name", .text = source->image->device},
+                     {"writable", .json = json_object_new_boolean(has_view)}, {"bitmaps", .json = bitmaps});
+    return compute_qmp_run(worker, "block-export-add", export, err);
 }
 
 enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
@@ -234,11 +223,9 @@ enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
         return atl_fail(err, ATL_E_IO, NULL, "cannot connect to QEMU's NBD server: %s", strerror(errno));
     pb_backup_image_disk_set_fd(source->image, compute_vm_mover_pass(mover, fd));
     pb_backup_image_disk_set_nbd(source->image, true);
-    return pass_fd(worker,
-                   atl_arena_format(&worker->arena,
-                                    "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"" EXPORT "%s\"}}",
-                                    source->disk->name),
-                   fd, err);
+    return compute_qmp_pass_fd(
+        worker, "getfd", COMPUTE_JSON({"fdname", .text = add_prefix(worker, EXPORT, source->disk->name)}), fd,
+        err);
 }
 
 /* --- removal --- */
@@ -250,16 +237,17 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
     for (int i = 0; i < 2 || atl_wait_pause(&wait); i++) {
         COMPUTE_JSON_AT_EXIT struct json_object *exports = NULL;
         size_t count = 0;
-        enum atl_code code = query(worker, "{\"execute\":\"query-block-exports\"}", &exports, err);
+        enum atl_code code = compute_qmp_query(worker, "query-block-exports", NULL, &exports, err);
         for (size_t k = 0; k < compute_json_count(exports); k++) {
             const char *id = compute_json_text(json_object_array_get_idx(exports, k), "id");
             if (!has_prefix(id, EXPORT))
                 continue;
             count++; /* the command fails for an export that is already closing */
-            (void)run(worker, NULL, "block-export-del", "{'id':'%s','mode':'hard'}", id);
+            (void)compute_qmp_run(worker, "block-export-del",
+                                  COMPUTE_JSON({"id", .text = id}, {"mode", .text = "hard"}), NULL);
             /* QEMU does not give up a reply that has filled the socket until the other end is closed. */
             if (i >= 2)
-                (void)run(worker, NULL, "closefd", "{'fdname':'%s'}", id);
+                (void)compute_qmp_run(worker, "closefd", COMPUTE_JSON({"fdname", .text = id}), NULL);
         }
         if (code != ATL_OK || count == 0)
             return code;
@@ -274,7 +262,7 @@ static enum atl_code remove_nodes(struct compute_vm_task *worker, struct json_ob
     for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++) {
         const char *name = compute_json_text(json_object_array_get_idx(nodes, i), "node-name");
         if (has_prefix(name, prefix))
-            code = run(worker, err, "blockdev-del", "{'node-name':'%s'}", name);
+            code = compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err);
     }
     return code;
 }
@@ -282,13 +270,12 @@ static enum atl_code remove_nodes(struct compute_vm_task *worker, struct json_ob
 static enum atl_code bypass_filters(struct compute_vm_task *worker, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *blocks = NULL;
-    enum atl_code code = query(worker, "{\"execute\":\"query-block\"}", &blocks, err);
+    enum atl_code code = compute_qmp_query(worker, "query-block", NULL, &blocks, err);
     for (size_t i = 0; code == ATL_OK && i < compute_json_count(blocks); i++) {
         struct json_object *block = json_object_array_get_idx(blocks, i);
         const char *name = compute_json_text(compute_json_member(block, "inserted"), "node-name");
         if (has_prefix(name, FILTER))
-            code = run(worker, err, "qom-set", "{'path':'%s','property':'drive','value':'%s'}",
-                       device_path(worker, block), name + strlen(FILTER));
+            code = attach_device(worker, device_path(worker, block), name + strlen(FILTER), err);
     }
     return code;
 }
@@ -332,8 +319,11 @@ void compute_vm_export_close_files(struct compute_vm_task *worker)
          disk->name != NULL; disk++) {
         if (disk->role != COMPUTE_DISK_DATA)
             continue;
-        (void)run(worker, NULL, "closefd", "{'fdname':'" EXPORT "%s'}", disk->name);
-        (void)run(worker, NULL, "remove-fd", "{'fdset-id':%d}", fdset_of(disk->name));
+        (void)compute_qmp_run(worker, "closefd",
+                              COMPUTE_JSON({"fdname", .text = add_prefix(worker, EXPORT, disk->name)}), NULL);
+        (void)compute_qmp_run(worker, "remove-fd",
+                              COMPUTE_JSON({"fdset-id", .json = json_object_new_int64(fdset_of(disk->name))}),
+                              NULL);
     }
 }
 
@@ -343,8 +333,7 @@ static void remove_bitmaps(struct compute_vm_task *worker, struct json_object *n
     for (const char **name =
              compute_vm_obsolete_bitmaps(worker, compute_json_member(node, "dirty-bitmaps"), is_complete);
          *name != NULL; name++)
-        if (run(worker, &error, "block-dirty-bitmap-remove", "{'node':'%s','name':'%s'}",
-                compute_json_text(node, "node-name"), *name) != ATL_OK)
+        if (compute_vm_remove_bitmap(worker, compute_json_text(node, "node-name"), *name, &error) != ATL_OK)
             atl_task_warn(worker->task, "cannot remove the bitmap '%s': %s", *name, error.text);
 }
 
@@ -353,7 +342,7 @@ enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_comp
     COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
     enum atl_code code = remove_exports(worker, err);
     if (code == ATL_OK)
-        code = query(worker, QUERY_NODES, &nodes, err);
+        code = compute_qmp_list_nodes(worker, &nodes, err);
     if (code != ATL_OK)
         return code;
     if (has_scratch(nodes))
@@ -361,23 +350,4 @@ enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_comp
     for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++)
         remove_bitmaps(worker, json_object_array_get_idx(nodes, i), is_complete);
     return code;
-}
-
-void compute_vm_remove_invalid_bitmaps(struct compute_vm_task *worker)
-{
-    COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
-    if (worker->driver->qmp == NULL || query(worker, QUERY_NODES, &nodes, NULL) != ATL_OK)
-        return;
-    for (size_t i = 0; i < compute_json_count(nodes); i++) {
-        struct json_object *node = json_object_array_get_idx(nodes, i);
-        struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
-        for (size_t k = 0; k < compute_json_count(bitmaps); k++) {
-            struct json_object *bitmap = json_object_array_get_idx(bitmaps, k);
-            const char *name = compute_json_text(bitmap, "name");
-            if (has_prefix(name, "atoll-") && strpbrk(name, "'\"\\") == NULL &&
-                json_object_get_boolean(compute_json_member(bitmap, "inconsistent")))
-                (void)run(worker, NULL, "block-dirty-bitmap-remove", "{'node':'%s','name':'%s'}",
-                          compute_json_text(node, "node-name"), name); /* the resize reports a failure */
-        }
-    }
 }

@@ -12,6 +12,7 @@
 #include "console/worker.h"
 #include "drivers/driver.h"
 #include "io/fs.h"
+#include "vm/qmp.h"
 
 #define STEP_TIME   (250 * ATL_MS)
 #define WAIT_TIME   (COMPUTE_CONSOLE_TICKET_LIFE + 5 * ATL_SECOND)
@@ -20,11 +21,11 @@
 /* --- SPICE --- */
 
 static enum atl_code run_qmp(const struct compute_driver *driver, void *self, uint32_t vmid,
-                             const char *command, struct atl_error *err)
+                             const char *command, struct json_object *arguments, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *answer = NULL;
-    enum atl_code code = driver->qmp(self, vmid, command, &answer, err);
-    if (code == ATL_OK && strstr(answer, "\"error\"") != NULL)
+    COMPUTE_JSON_AT_EXIT struct json_object *answer = NULL;
+    enum atl_code code = compute_qmp_exchange(driver, self, vmid, command, arguments, &answer, err);
+    if (compute_json_member(answer, "error") != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "no spice port; stop VM %" PRIu32 " and start it again",
                         vmid);
     return code;
@@ -42,15 +43,12 @@ static enum atl_code set_spice_password(const struct compute_console_worker *wor
     enum atl_code code = driver->open(&options, &self, err);
     if (code != ATL_OK)
         return code;
-    ATL_FREE_AT_EXIT char *set = atl_format(
-        "{\"execute\":\"set_password\",\"arguments\":{\"protocol\":\"spice\",\"password\":\"%s\"}}",
-        work->secret);
-    ATL_FREE_AT_EXIT char *expire = atl_format(
-        "{\"execute\":\"expire_password\",\"arguments\":{\"protocol\":\"spice\",\"time\":\"+%d\"}}",
-        (int)(WAIT_TIME / ATL_SECOND));
-    code = run_qmp(driver, self, work->vmid, set, err);
+    ATL_FREE_AT_EXIT char *life = atl_format("+%d", (int)(WAIT_TIME / ATL_SECOND));
+    code = run_qmp(driver, self, work->vmid, "set_password",
+                   COMPUTE_JSON({"protocol", .text = "spice"}, {"password", .text = work->secret}), err);
     if (code == ATL_OK)
-        code = run_qmp(driver, self, work->vmid, expire, err);
+        code = run_qmp(driver, self, work->vmid, "expire_password",
+                       COMPUTE_JSON({"protocol", .text = "spice"}, {"time", .text = life}), err);
     driver->close(self);
     return code;
 }

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "disks/operation.h"
-#include "move/move.h"
+#include "vm/qmp.h"
 
 enum { PING_S = 15, FREEZE_S = 60, THAW_TRIES = 3 };
 
@@ -54,7 +54,7 @@ enum atl_code compute_vm_thaw(struct compute_vm_task *worker, struct atl_error *
     /* After a save, QEMU takes its disks back only when the guest continues. */
     if (was_paused && compute_vm_read_note(worker, "saving")[0] == '\0')
         return ATL_OK;
-    enum atl_code code = compute_move_cancel_and_resume(worker, err);
+    enum atl_code code = compute_qmp_cancel_and_resume(worker, err);
     if (code == ATL_OK && was_paused)
         code = worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
     if (code == ATL_OK && compute_vm_read_note(worker, "frozen")[0] != '\0')

@@ -18,8 +18,8 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/thread.h"
-#include "move/move.h"
 #include "task/wait.h"
+#include "vm/qmp.h"
 
 enum { PIPE_BYTES = 1 << 20 };
 static const atl_ns poll_period = 10 * ATL_MS;
@@ -50,10 +50,10 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
     uint64_t memory_bytes = compute_memory_mib(worker->file.main->config) << 20;
     bool paused = false;
     for (;;) {
-        struct compute_move_state state;
+        struct compute_qmp_migration state;
         enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
         if (code == ATL_OK)
-            code = compute_move_state(worker, &state, err);
+            code = compute_qmp_read_migration(worker, &state, err);
         if (code != ATL_OK || strcmp(state.status, "completed") == 0)
             return code;
         if (strcmp(state.status, "failed") == 0 || strcmp(state.status, "cancelled") == 0)
@@ -71,15 +71,18 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
 
 static enum atl_code migrate_into(struct compute_vm_task *worker, int *fd, struct atl_error *err)
 {
-    enum atl_code code = compute_move_capability(worker, "pause-before-switchover", false, err);
+    enum atl_code code = compute_qmp_set_capability(worker, "pause-before-switchover", false, err);
     if (code == ATL_OK)
-        code = compute_move_command(worker, "migrate-set-parameters",
-                                    "{\"max-bandwidth\":8589934592,\"downtime-limit\":100}", err);
+        code =
+            compute_qmp_run(worker, "migrate-set-parameters",
+                            COMPUTE_JSON({"max-bandwidth", .json = json_object_new_int64(INT64_C(8) << 30)},
+                                         {"downtime-limit", .json = json_object_new_int64(100)}),
+                            err);
     if (code == ATL_OK)
-        code = worker->driver->volumes->pass_fd(worker->hypervisor, worker->spec->vmid, *fd, err);
+        code = compute_qmp_pass_fd(worker, "getfd", COMPUTE_JSON({"fdname", .text = "memory"}), *fd, err);
     (void)close(ATL_STEAL_FD(*fd));
     if (code == ATL_OK)
-        code = compute_move_command(worker, "migrate", "{\"uri\":\"fd:memory\"}", err);
+        code = compute_qmp_run(worker, "migrate", COMPUTE_JSON({"uri", .text = "fd:memory"}), err);
     compute_crash_at_step(worker->task, "vm-memory-sending");
     return code == ATL_OK ? wait_for_migration(worker, err) : code;
 }
@@ -96,8 +99,8 @@ static enum atl_code write_stream(struct compute_vm_task *worker, int volume, st
     int error = atl_thread_start(&pump->thread, run_pump, pump);
     atl_assert(error == 0);
     enum atl_code code = migrate_into(worker, &ends[1], err);
-    if (code != ATL_OK && compute_move_cancel(worker, NULL) == ATL_OK &&
-        compute_move_command(worker, "closefd", "{\"fdname\":\"memory\"}", NULL) == ATL_OK)
+    if (code != ATL_OK && compute_qmp_cancel_migration(worker, NULL) == ATL_OK &&
+        compute_qmp_run(worker, "closefd", COMPUTE_JSON({"fdname", .text = "memory"}), NULL) == ATL_OK)
         atl_task_log(worker->task, "QEMU has not started to save the memory");
     const struct timespec until = {.tv_sec = time(NULL) + (code == ATL_OK ? DRAIN_S : CANCEL_S)};
     if (pthread_timedjoin_np(pump->thread, NULL, &until) != 0) /* the thread ends with the worker */
@@ -263,5 +266,5 @@ enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *
     enum atl_code code = compute_vm_is_active(worker) ? ATL_OK : compute_vm_start_guest(worker, err);
     if (code == ATL_OK)
         code = compute_vm_discard_memory(worker, err);
-    return code == ATL_OK ? compute_move_cancel_and_resume(worker, err) : code;
+    return code == ATL_OK ? compute_qmp_cancel_and_resume(worker, err) : code;
 }

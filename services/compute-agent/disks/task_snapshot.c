@@ -6,8 +6,8 @@
 #include "disks/operation.h"
 #include "guest/crash.h"
 #include "io/random.h"
-#include "move/move.h"
 #include "pure/volid.h"
+#include "vm/qmp.h"
 
 static const char *snapshot_name(const struct compute_vm_task *worker)
 {
@@ -45,7 +45,7 @@ static enum atl_code find_open_image(struct compute_vm_task *worker, const char 
         enum atl_code code = inspect(worker, volid, &info, err);
         if (code != ATL_OK || info->snapshots == NULL || strcmp(info->snapshots, "internal") != 0)
             return code;
-        return compute_move_block_name(worker, disk->name, ret_node, err);
+        return compute_qmp_find_node(worker, disk->name, ret_node, err);
     }
     return ATL_OK;
 }
@@ -53,9 +53,9 @@ static enum atl_code find_open_image(struct compute_vm_task *worker, const char 
 static enum atl_code run_in_qemu(struct compute_vm_task *worker, const char *command, const char *node,
                                  struct atl_error *err)
 {
-    const char *arguments =
-        atl_arena_format(&worker->arena, "{\"device\":\"%s\",\"name\":\"%s\"}", node, snapshot_name(worker));
-    return compute_move_command(worker, command, arguments, err);
+    return compute_qmp_run(worker, command,
+                           COMPUTE_JSON({"device", .text = node}, {"name", .text = snapshot_name(worker)}),
+                           err);
 }
 
 /* --- delete --- */
@@ -313,7 +313,7 @@ static enum atl_code start_after_rollback(struct compute_vm_task *worker, struct
     if (code != ATL_OK || compute_vm_is_active(worker))
         return code;
     code = compute_vm_start_guest(worker, err);
-    return code == ATL_OK && worker->memory != NULL ? compute_move_resume_target(worker, err) : code;
+    return code == ATL_OK && worker->memory != NULL ? compute_qmp_resume_and_announce(worker, err) : code;
 }
 
 enum atl_code compute_vm_task_rollback(struct atl_task *task, const uint8_t *spec, size_t size,

@@ -31,8 +31,6 @@ struct compute_mirror {
 
 /* Saved memory, and mirrors of the disks of a running guest. */
 struct compute_volume_driver {
-    /* Gives QEMU a copy of the descriptor, under the name "memory". */
-    enum atl_code (*pass_fd)(void *self, uint32_t vmid, int fd, struct atl_error *err);
     /* Starts a paused guest from a memory image (core/vm/memory_image.h). */
     enum atl_code (*restore)(void *self, const char *path, const char *xml, struct atl_error *err);
     enum atl_code (*mirror)(void *self, uint32_t vmid, const struct compute_mirror *mirror,

@@ -28,12 +28,6 @@ static enum atl_code libvirt_qmp_with_fd(void *self, uint32_t vmid, const char *
     return ATL_OK;
 }
 
-static enum atl_code libvirt_pass_fd(void *self, uint32_t vmid, int fd, struct atl_error *err)
-{
-    static const char command[] = "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"memory\"}}";
-    return libvirt_qmp_with_fd(self, vmid, command, fd, err);
-}
-
 static enum atl_code libvirt_restore(void *self, const char *path, const char *xml, struct atl_error *err)
 {
     if (virDomainRestoreFlags(compute_libvirt_connection(self), path, xml, VIR_DOMAIN_SAVE_PAUSED) < 0)
@@ -108,7 +102,6 @@ static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target,
 }
 
 const struct compute_volume_driver compute_libvirt_volumes = {
-    .pass_fd = libvirt_pass_fd,
     .restore = libvirt_restore,
     .mirror = libvirt_mirror,
     .mirror_progress = libvirt_mirror_progress,

@@ -10,9 +10,7 @@
 #include "core/move/vm.h"
 #include "move/handover.h"
 #include "stream/stream.h"
-#include "vm/task.h"
-
-struct json_object;
+#include "vm/qmp.h"
 
 /* --- messages on the channel "control" --- */
 
@@ -44,54 +42,10 @@ void compute_move_handover_init(struct compute_vm_task *worker, const char *sour
 /* Returns whether the file has `lock: migrate`. */
 bool compute_move_locked(const struct atl_file *file, struct atl_arena *arena);
 
-/* --- QEMU --- */
-
-/* The result of query-migrate. */
-struct compute_move_state {
-    char status[24]; /* "active", "pre-switchover", "completed", "failed", "cancelled", "none" ... */
-    uint64_t total, transferred, remaining;
-    uint64_t bytes_s;
-    uint64_t rounds;
-    uint64_t downtime_ms; /* as far as QEMU knows */
-    char error[192];
-};
-
-/* Runs a QMP command and discards its result. arguments: a JSON object, or NULL. */
-ATL_MUST_CHECK enum atl_code compute_move_command(struct compute_vm_task *worker, const char *command,
-                                                  const char *arguments, struct atl_error *err);
-/* The same with the result, which the caller puts. */
-ATL_MUST_CHECK enum atl_code compute_move_query(struct compute_vm_task *worker, const char *command,
-                                                const char *arguments, struct json_object **ret_value,
-                                                struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_move_capability(struct compute_vm_task *worker, const char *name,
-                                                     bool on, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_move_state(struct compute_vm_task *worker,
-                                                struct compute_move_state *ret_state, struct atl_error *err);
-/* "running", "paused", "inmigrate", "postmigrate" ... */
-ATL_MUST_CHECK enum atl_code compute_move_status(struct compute_vm_task *worker, char status[24],
-                                                 struct atl_error *err);
-/* Returns QEMU's block node name for a drive ("scsi0"), in the arena. */
-ATL_MUST_CHECK enum atl_code compute_move_block_name(struct compute_vm_task *worker, const char *drive,
-                                                     const char **ret_name, struct atl_error *err);
-/* The progress of a mirror job. compute_move_job() fails with ATL_E_ABSENT if the job does not exist. */
-struct compute_move_job {
-    bool concluded; /* the job has ended; `error` has its result */
-    bool ready;
-    uint64_t done, total;
-    char error[192];
-};
-ATL_MUST_CHECK enum atl_code compute_move_job(struct compute_vm_task *worker, const char *name,
-                                              struct compute_move_job *ret_job, struct atl_error *err);
-/* Removes a concluded mirror job from QEMU. Does nothing if there is none. */
-void compute_move_dismiss_mirror(struct compute_vm_task *worker, const char *name);
+/* --- steps that are retried --- */
 
 /* An idempotent step that must eventually succeed; see compute_move_retry(). */
 typedef enum atl_code compute_move_action_fn(struct compute_vm_task *worker, struct atl_error *err);
-
-/* On the source: cancel the migration and the mirror jobs. The second also resumes the guest. */
-compute_move_action_fn compute_move_cancel, compute_move_cancel_and_resume;
-/* On the target: resumes the guest and announces its MAC addresses. */
-compute_move_action_fn compute_move_resume_target;
 
 /* Removes `lock: migrate` as the last step of a rollback on the source. */
 compute_move_action_fn compute_move_unlock;
@@ -113,7 +67,6 @@ ATL_MUST_CHECK enum atl_code compute_move_map_bitmaps(struct compute_vm_task *wo
                                                       struct atl_error *err);
 /* On the target, before the guest resumes: turns the copies that have arrived into the bitmaps. */
 void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare);
-void compute_move_remove_bitmap_copies(struct compute_vm_task *worker);
 
 /* --- volumes --- */
 

@@ -369,7 +369,7 @@ static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_err
         return ATL_OK;
     bool was_running = atl_task_read_note(worker->task, upid, "running", &worker->arena)[0] != '\0';
     enum atl_code code =
-        was_running ? compute_move_cancel_and_resume(worker, err) : compute_move_cancel(worker, err);
+        was_running ? compute_qmp_cancel_and_resume(worker, err) : compute_qmp_cancel_migration(worker, err);
     return code == ATL_OK ? compute_move_unlock(worker, err) : code;
 }
 

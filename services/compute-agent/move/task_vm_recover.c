@@ -28,7 +28,8 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "the migration %s was interrupted", worker->spec->upid);
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays here");
-        code = was_running ? compute_move_cancel_and_resume(worker, err) : compute_move_cancel(worker, err);
+        code = was_running ? compute_qmp_cancel_and_resume(worker, err)
+                           : compute_qmp_cancel_migration(worker, err);
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
     atl_task_log(worker->task, "the target node owns the guest");
@@ -81,7 +82,7 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "this node owns the guest");
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK && state == COMPUTE_PAUSED)
-        code = compute_move_resume_target(worker, err);
+        code = compute_qmp_resume_and_announce(worker, err);
     struct atl_error error = {0};
     if (code == ATL_OK && compute_replica_adopt(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);

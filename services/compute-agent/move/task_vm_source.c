@@ -398,7 +398,7 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
     struct atl_error error = {0};
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_ROLLED_BACK);
     compute_move_action_fn *action =
-        source->was_running ? compute_move_cancel_and_resume : compute_move_cancel;
+        source->was_running ? compute_qmp_cancel_and_resume : compute_qmp_cancel_migration;
     if (source->input.running &&
         compute_move_retry(worker, action, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL, "the guest stays here, but cannot be resumed: %s", error.text);

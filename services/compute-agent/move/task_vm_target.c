@@ -246,8 +246,8 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
      * stays paused needs active disks, or QEMU could not migrate it again.
      */
     if (code == ATL_OK)
-        code = compute_move_capability(worker, "late-block-activate",
-                                       !(prepare->has_paused && prepare->paused), err);
+        code = compute_qmp_set_capability(worker, "late-block-activate",
+                                          !(prepare->has_paused && prepare->paused), err);
     return code;
 }
 
@@ -262,22 +262,18 @@ static enum atl_code export_disks(struct target *target, struct atl_error *err)
         if (!has_move_mode(planned, COMPUTE_MOVE_MIRROR))
             continue;
         if (!has_server)
-            code = compute_move_command(
-                worker, "nbd-server-start",
-                atl_arena_format(&worker->arena,
-                                 "{\"addr\":{\"type\":\"unix\",\"data\":{\"path\":\"%s/nbd.sock\"}}}",
-                                 target->run_dir),
-                err);
+            code = compute_qmp_start_nbd(
+                worker, atl_arena_format(&worker->arena, "%s/nbd.sock", target->run_dir), err);
         has_server = true;
         if (code == ATL_OK)
-            code = compute_move_block_name(worker, planned->name, &name, err);
+            code = compute_qmp_find_node(worker, planned->name, &name, err);
         if (code == ATL_OK)
-            code = compute_move_command(
+            code = compute_qmp_run(
                 worker, "block-export-add",
-                atl_arena_format(&worker->arena,
-                                 "{\"type\":\"nbd\",\"id\":\"move-%s\",\"node-name\":\"%s\",\"name\":\"%s\","
-                                 "\"writable\":true}",
-                                 planned->name, name, planned->name),
+                COMPUTE_JSON({"type", .text = "nbd"},
+                             {"id", .text = atl_arena_format(&worker->arena, "move-%s", planned->name)},
+                             {"node-name", .text = name}, {"name", .text = planned->name},
+                             {"writable", .json = json_object_new_boolean(true)}),
                 err);
     }
     return code;
@@ -298,9 +294,11 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&
                             compute_move_map_bitmaps(worker, target->prepare, NULL) == ATL_OK;
     if (code == ATL_OK)
-        code = compute_move_command(
-            worker, "migrate-incoming",
-            atl_arena_format(&worker->arena, "{\"uri\":\"unix:%s/ram.sock\"}", target->run_dir), err);
+        code =
+            compute_qmp_run(worker, "migrate-incoming",
+                            COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s/ram.sock",
+                                                                          target->run_dir)}),
+                            err);
     return code;
 }
 
@@ -359,17 +357,17 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_begin(state_within, 2 * ATL_MS);
     char status[24];
-    enum atl_code code = compute_move_status(&target->worker, status, err);
+    enum atl_code code = compute_qmp_read_status(&target->worker, status, err);
     while (code == ATL_OK && strcmp(status, "inmigrate") == 0) {
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest's state did not arrive");
-        code = compute_move_status(&target->worker, status, err);
+        code = compute_qmp_read_status(&target->worker, status, err);
     }
     if (code == ATL_OK && strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
     for (size_t i = 0; code == ATL_OK && i < target->prepare->n_moving; i++)
         if (has_move_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
-            return compute_move_command(&target->worker, "nbd-server-stop", NULL, err);
+            return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
     return code;
 }
 
@@ -460,7 +458,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_OWNED);
     atl_task_log(worker->task, "this node owns the guest");
     if (running && !(message->has_stay_paused && message->stay_paused))
-        code = compute_move_retry(worker, compute_move_resume_target, COMPUTE_MOVE_RETRY_TIME, err);
+        code = compute_move_retry(worker, compute_qmp_resume_and_announce, COMPUTE_MOVE_RETRY_TIME, err);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
     struct atl_error error = {0};

@@ -10,72 +10,38 @@
 #include "core/vm/backup.h"
 #include "move/move.h"
 #include "vm/bitmaps.h"
-#include "vm/json.h"
-
-#define COPY_PREFIX "atoll-move-" /* followed by the index in Prepare.bitmap */
 
 /* QEMU counts each bit as a byte that it must send during the downtime. */
 static const uint64_t bits_max = 4 << 20;
 
-static bool has_flag(struct json_object *json, const char *name)
-{
-    return json_object_get_boolean(compute_json_member(json, name));
-}
-
+/* index: in Prepare.bitmap. */
 static const char *copy_name(struct compute_vm_task *worker, size_t index)
 {
-    return atl_arena_format(&worker->arena, COPY_PREFIX "%zu", index);
-}
-
-static void remove_bitmap(struct compute_vm_task *worker, const char *node, const char *name)
-{
-    const char *arguments = atl_arena_format(&worker->arena, "{\"node\":\"%s\",\"name\":\"%s\"}", node, name);
-    (void)!compute_move_command(worker, "block-dirty-bitmap-remove", arguments, NULL); /* it may be absent */
-}
-
-/* Returns NULL after an error. The caller puts the list. */
-static struct json_object *query_nodes(struct compute_vm_task *worker)
-{
-    struct json_object *nodes = NULL;
-    enum atl_code code =
-        compute_move_query(worker, "query-named-block-nodes", "{\"flat\":true}", &nodes, NULL);
-    return code == ATL_OK ? nodes : NULL;
-}
-
-void compute_move_remove_bitmap_copies(struct compute_vm_task *worker)
-{
-    COMPUTE_JSON_AT_EXIT struct json_object *nodes = query_nodes(worker);
-    for (size_t i = 0; i < compute_json_count(nodes); i++) {
-        struct json_object *node = json_object_array_get_idx(nodes, i);
-        struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
-        for (size_t k = 0; k < compute_json_count(bitmaps); k++) {
-            const char *name = compute_json_text(json_object_array_get_idx(bitmaps, k), "name");
-            if (strncmp(name, COPY_PREFIX, strlen(COPY_PREFIX)) == 0)
-                remove_bitmap(worker, compute_json_text(node, "node-name"), name);
-        }
-    }
+    return atl_arena_format(&worker->arena, COMPUTE_BITMAP_COPY_PREFIX "%zu", index);
 }
 
 enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
                                        const Atoll__Qemu__V1__Prepare *prepare, struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    atl_buf_text(&text, "{\"block-bitmap-mapping\":[");
+    COMPUTE_JSON_AT_EXIT struct json_object *nodes = json_object_new_array();
+    struct json_object *bitmaps = NULL; /* of the last node */
     for (size_t i = 0; i < prepare->n_bitmap; i++) {
         const char *drive = prepare->bitmap[i]->drive;
         const char *node = NULL;
-        enum atl_code code = compute_move_block_name(worker, drive, &node, err);
+        enum atl_code code = compute_qmp_find_node(worker, drive, &node, err);
         if (code != ATL_OK)
             return code;
-        if (i == 0 || strcmp(drive, prepare->bitmap[i - 1]->drive) != 0)
-            atl_buf_printf(&text, "%s{\"node-name\":\"%s\",\"alias\":\"%s\",\"bitmaps\":[",
-                           i > 0 ? "]}," : "", node, drive);
-        else
-            atl_buf_char(&text, ',');
-        atl_buf_printf(&text, "{\"name\":\"" COPY_PREFIX "%zu\",\"alias\":\"%zu\"}", i, i);
+        if (i == 0 || strcmp(drive, prepare->bitmap[i - 1]->drive) != 0) {
+            bitmaps = json_object_new_array();
+            compute_json_append(nodes, COMPUTE_JSON({"node-name", .text = node}, {"alias", .text = drive},
+                                                    {"bitmaps", .json = bitmaps}));
+        }
+        const char *alias = atl_arena_format(&worker->arena, "%zu", i);
+        compute_json_append(bitmaps,
+                            COMPUTE_JSON({"name", .text = copy_name(worker, i)}, {"alias", .text = alias}));
     }
-    atl_buf_text(&text, prepare->n_bitmap > 0 ? "]}]}" : "]}");
-    return compute_move_command(worker, "migrate-set-parameters", text.data, err);
+    return compute_qmp_run(worker, "migrate-set-parameters",
+                           COMPUTE_JSON({"block-bitmap-mapping", .json = json_object_get(nodes)}), err);
 }
 
 /* --- source --- */
@@ -86,10 +52,10 @@ static bool can_send(struct json_object *node)
     struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
     for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
         struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
-        if (has_flag(bitmap, "busy") || has_flag(bitmap, "inconsistent"))
+        if (compute_json_flag(bitmap, "busy") || compute_json_flag(bitmap, "inconsistent"))
             return false;
     }
-    return !has_flag(node, "ro");
+    return !compute_json_flag(node, "ro");
 }
 
 static void offer_disk(struct compute_vm_task *worker, const struct compute_move_volume *volume,
@@ -101,15 +67,14 @@ static void offer_disk(struct compute_vm_task *worker, const struct compute_move
     for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
         struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
         const char *name = compute_json_text(bitmap, "name");
-        const bool persistent = has_flag(bitmap, "persistent");
+        const bool persistent = compute_json_flag(bitmap, "persistent");
         /* The target finds a persistent bitmap of a shared disk in the image. */
         if (!compute_bitmap_is_backup(name) || (persistent && volume->move != COMPUTE_MOVE_MIRROR))
             continue;
         const struct compute_bitmap_copy copy = {node_name, name, node_name,
                                                  copy_name(worker, prepare->n_bitmap), false};
-        if (!can_send(node) || !has_flag(bitmap, "recording") || bits > *bits_left ||
-            compute_move_command(worker, "transaction", compute_bitmap_copy_actions(&copy, &worker->arena),
-                                 NULL) != ATL_OK) {
+        if (!can_send(node) || !compute_json_flag(bitmap, "recording") || bits > *bits_left ||
+            compute_vm_copy_bitmap(worker, &copy, NULL) != ATL_OK) {
             atl_task_log(worker->task, "%s: cannot send a dirty bitmap; the next backup reads the whole disk",
                          volume->name);
             continue;
@@ -127,13 +92,15 @@ void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct com
                                 uint64_t limit_bytes_s, Atoll__Qemu__V1__Prepare *prepare)
 {
     uint64_t bits_left = limit_bytes_s > 0 && limit_bytes_s / 4 < bits_max ? limit_bytes_s / 4 : bits_max;
-    compute_move_remove_bitmap_copies(worker);
+    compute_vm_remove_bitmap_copies(worker);
     compute_vm_remove_invalid_bitmaps(worker);
-    COMPUTE_JSON_AT_EXIT struct json_object *nodes = query_nodes(worker);
+    COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
+    if (compute_qmp_list_nodes(worker, &nodes, NULL) != ATL_OK)
+        return;
     for (size_t i = 0; i < input->volume_count; i++) {
         const struct compute_move_volume *volume = &input->volumes[i];
         const char *name = NULL;
-        if (volume->pending || compute_move_block_name(worker, volume->name, &name, NULL) != ATL_OK)
+        if (volume->pending || compute_qmp_find_node(worker, volume->name, &name, NULL) != ATL_OK)
             continue;
         for (size_t k = 0; k < compute_json_count(nodes); k++) {
             struct json_object *node = json_object_array_get_idx(nodes, k);
@@ -152,15 +119,15 @@ void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qe
         const char *node = NULL;
         struct atl_error error = {0};
         if (!compute_bitmap_is_backup(moving->name) ||
-            compute_move_block_name(worker, moving->drive, &node, NULL) != ATL_OK)
+            compute_qmp_find_node(worker, moving->drive, &node, NULL) != ATL_OK)
             continue;
         const struct compute_bitmap_copy copy = {node, copy_name(worker, i), node, moving->name,
                                                  moving->persistent};
-        remove_bitmap(worker, node, moving->name); /* a replica may have it from the guest's last stay */
-        if (compute_move_command(worker, "transaction", compute_bitmap_copy_actions(&copy, &worker->arena),
-                                 &error) != ATL_OK)
+        /* A replica may have it from the guest's last stay. */
+        (void)compute_vm_remove_bitmap(worker, node, moving->name, NULL);
+        if (compute_vm_copy_bitmap(worker, &copy, &error) != ATL_OK)
             atl_task_log(worker->task, "%s: the next backup reads the whole disk: %s", moving->drive,
                          error.text);
-        remove_bitmap(worker, node, copy.from);
+        (void)compute_vm_remove_bitmap(worker, node, copy.from, NULL);
     }
 }

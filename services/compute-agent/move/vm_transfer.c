@@ -65,7 +65,7 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
     struct compute_vm_task *worker = &source->worker;
     const char *name = NULL;
     uint64_t limit = compute_move_source_limit(source);
-    enum atl_code code = compute_move_block_name(worker, volume->name, &name, err);
+    enum atl_code code = compute_qmp_find_node(worker, volume->name, &name, err);
     if (code == ATL_OK)
         code = limit_by_storage(worker, volume->storage, &limit, err);
     if (code == ATL_OK)
@@ -74,16 +74,17 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
         return code;
     /* The job stays listed after its end, so that its error can be read. An earlier attempt may have left
      * one. */
-    compute_move_dismiss_mirror(worker, atl_arena_format(&worker->arena, "move-%s", volume->name));
-    return compute_move_command(
-        worker, "drive-mirror",
-        atl_arena_format(&worker->arena,
-                         "{\"job-id\":\"move-%s\",\"device\":\"%s\",\"target\":"
-                         "\"nbd+unix:///%s?socket=%s\",\"format\":\"raw\",\"mode\":\"existing\","
-                         "\"auto-dismiss\":false,\"sync\":\"%s\",\"speed\":%" PRIu64 "}",
-                         volume->name, name, volume->name, socket,
-                         volume->generation != NULL ? "none" : "full", limit),
-        err);
+    const char *job = atl_arena_format(&worker->arena, "move-%s", volume->name);
+    compute_qmp_dismiss_job(worker, job);
+    const char *target = atl_arena_format(&worker->arena, "nbd+unix:///%s?socket=%s", volume->name, socket);
+    return compute_qmp_run(worker, "drive-mirror",
+                           COMPUTE_JSON({"job-id", .text = job}, {"device", .text = name},
+                                        {"target", .text = target}, {"format", .text = "raw"},
+                                        {"mode", .text = "existing"},
+                                        {"auto-dismiss", .json = json_object_new_boolean(false)},
+                                        {"sync", .text = volume->generation != NULL ? "none" : "full"},
+                                        {"speed", .json = json_object_new_uint64(limit)}),
+                           err);
 }
 
 static enum atl_code poll_mirrors(struct compute_move_source *source, bool *ret_ready, uint64_t *ret_done,
@@ -93,11 +94,11 @@ static enum atl_code poll_mirrors(struct compute_move_source *source, bool *ret_
     *ret_done = *ret_total = 0;
     for (size_t i = 0; i < source->input.volume_count; i++) {
         char name[40];
-        struct compute_move_job job = {0};
+        struct compute_qmp_job job = {0};
         if (source->input.volumes[i].move != COMPUTE_MOVE_MIRROR)
             continue;
         (void)snprintf(name, sizeof name, "move-%.24s", source->input.volumes[i].name);
-        enum atl_code code = compute_move_job(&source->worker, name, &job, err);
+        enum atl_code code = compute_qmp_read_job(&source->worker, name, &job, err);
         if (code == ATL_OK && job.error[0] != '\0')
             code = atl_fail(err, ATL_E_IO, source->input.volumes[i].name, "%s: %s",
                             source->input.volumes[i].name, job.error);
@@ -161,19 +162,19 @@ static enum atl_code wait_for_mirror_end(struct compute_move_source *source, con
 {
     struct compute_vm_task *worker = &source->worker;
     const char *name = atl_arena_format(&worker->arena, "move-%s", drive);
-    struct compute_move_job job = {0};
-    enum atl_code code = compute_move_job(worker, name, &job, err);
+    struct compute_qmp_job job = {0};
+    enum atl_code code = compute_qmp_read_job(worker, name, &job, err);
     while (code == ATL_OK && !job.concluded) {
         atl_task_pause(source->worker.task, poll_period);
         code = check_not_stopped(source, err);
         if (code == ATL_OK)
-            code = compute_move_job(worker, name, &job, err);
+            code = compute_qmp_read_job(worker, name, &job, err);
     }
     if (code != ATL_OK)
         return code;
     if (job.error[0] != '\0')
         return atl_fail(err, ATL_E_IO, drive, "%s: %s", drive, job.error);
-    compute_move_dismiss_mirror(worker, name);
+    compute_qmp_dismiss_job(worker, name);
     atl_task_log(worker->task, "%s: all writes have reached the target", drive);
     return ATL_OK;
 }
@@ -188,9 +189,10 @@ static enum atl_code end_mirrors(struct compute_move_source *source, struct atl_
     enum atl_code code = poll_mirrors(source, &ready, &done, &total, err); /* reports a job that has failed */
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
-            code = compute_move_command(
+            code = compute_qmp_run(
                 worker, "block-job-cancel",
-                atl_arena_format(&worker->arena, "{\"device\":\"move-%s\"}", source->input.volumes[i].name),
+                COMPUTE_JSON({"device", .text = atl_arena_format(&worker->arena, "move-%s",
+                                                                 source->input.volumes[i].name)}),
                 err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
@@ -212,8 +214,8 @@ static enum atl_code set_parameter(struct compute_move_source *source, const cha
                                    struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    return compute_move_command(worker, "migrate-set-parameters",
-                                atl_arena_format(&worker->arena, "{\"%s\":%" PRIu64 "}", name, value), err);
+    return compute_qmp_run(worker, "migrate-set-parameters",
+                           COMPUTE_JSON({name, .json = json_object_new_uint64(value)}), err);
 }
 
 static enum atl_code start_memory(struct compute_move_source *source, struct atl_error *err)
@@ -223,24 +225,25 @@ static enum atl_code start_memory(struct compute_move_source *source, struct atl
     uint64_t limit = compute_move_source_limit(source);
     enum atl_code code = open_tunnel(source, "ram", &source->ram, socket, err);
     if (code == ATL_OK) /* mirrors must end after the guest's last write and before its final state */
-        code = compute_move_capability(worker, "pause-before-switchover", any_mirror(source), err);
+        code = compute_qmp_set_capability(worker, "pause-before-switchover", any_mirror(source), err);
     if (code == ATL_OK && source->ready->takes_bitmaps)
         code = compute_move_map_bitmaps(worker, source->prepare, err);
     if (code == ATL_OK)
-        code = compute_move_capability(worker, "dirty-bitmaps", source->ready->takes_bitmaps, err);
+        code = compute_qmp_set_capability(worker, "dirty-bitmaps", source->ready->takes_bitmaps, err);
     if (code == ATL_OK)
         code = set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err);
     if (code == ATL_OK)
         code = set_parameter(source, "downtime-limit", downtime_of(source), err);
     if (code == ATL_OK)
-        code = compute_move_command(worker, "migrate",
-                                    atl_arena_format(&worker->arena, "{\"uri\":\"unix:%s\"}", socket), err);
+        code = compute_qmp_run(
+            worker, "migrate",
+            COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s", socket)}), err);
     return code;
 }
 
 /* Raises the downtime limit if the guest dirties memory faster than the link can carry it. */
 static enum atl_code adapt_downtime(struct compute_move_source *source,
-                                    const struct compute_move_state *state, uint32_t *downtime_ms,
+                                    const struct compute_qmp_migration *state, uint32_t *downtime_ms,
                                     struct atl_error *err)
 {
     uint32_t desired_ms = compute_move_downtime(downtime_of(source), state->rounds);
@@ -251,7 +254,7 @@ static enum atl_code adapt_downtime(struct compute_move_source *source,
     return set_parameter(source, "downtime-limit", desired_ms, err);
 }
 
-static void report_progress(struct compute_move_source *source, const struct compute_move_state *state,
+static void report_progress(struct compute_move_source *source, const struct compute_qmp_migration *state,
                             bool line)
 {
     struct atl_task *task = source->worker.task;
@@ -264,14 +267,15 @@ static void report_progress(struct compute_move_source *source, const struct com
                      mib(state->transferred), mib(state->bytes_s), mib(state->remaining), mib(state->total));
 }
 
-static bool has_status(const struct compute_move_state *state, const char *status)
+static bool has_status(const struct compute_qmp_migration *state, const char *status)
 {
     return strcmp(state->status, status) == 0;
 }
 
 /* Reacts to the migration status. *ret_done: everything has been sent. */
-static enum atl_code handle_state(struct compute_move_source *source, const struct compute_move_state *state,
-                                  uint32_t *downtime_ms, bool *ret_done, struct atl_error *err)
+static enum atl_code handle_state(struct compute_move_source *source,
+                                  const struct compute_qmp_migration *state, uint32_t *downtime_ms,
+                                  bool *ret_done, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     bool still =
@@ -290,9 +294,9 @@ static enum atl_code handle_state(struct compute_move_source *source, const stru
     }
     if (has_status(state, "pre-switchover")) {
         enum atl_code code = end_mirrors(source, err);
-        return code == ATL_OK
-                   ? compute_move_command(worker, "migrate-continue", "{\"state\":\"pre-switchover\"}", err)
-                   : code;
+        return code == ATL_OK ? compute_qmp_run(worker, "migrate-continue",
+                                                COMPUTE_JSON({"state", .text = "pre-switchover"}), err)
+                              : code;
     }
     return has_status(state, "active") ? adapt_downtime(source, state, downtime_ms, err) : ATL_OK;
 }
@@ -307,8 +311,8 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
     if (code == ATL_OK)
         compute_crash_at(source->worker.task, COMPUTE_CRASH_VM_SENDING);
     for (bool done = false; code == ATL_OK && !done;) {
-        struct compute_move_state state = {0};
-        code = compute_move_state(&source->worker, &state, err);
+        struct compute_qmp_migration state = {0};
+        code = compute_qmp_read_migration(&source->worker, &state, err);
         if (code == ATL_OK)
             code = handle_state(source, &state, &downtime_ms, &done, err);
         if (code == ATL_OK && !done)

@@ -4,7 +4,6 @@
  * QEMU's backup jobs do the copying. They need neither its NBD server nor a job of libvirt. The bitmap of the
  * old generation keeps recording, so it stays valid until the record names the new one.
  */
-#include <json-c/json.h>
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,6 +15,8 @@
 #include "io/process.h"
 #include "replica/replica.h"
 #include "task/wait.h"
+#include "vm/bitmaps.h"
+#include "vm/qmp.h"
 
 #define JOB_PREFIX   "replica-job-"
 #define IMAGE_PREFIX "replica-out-"
@@ -29,7 +30,6 @@ static const atl_ns end_within = 60 * ATL_SECOND;
 struct capture {
     struct compute_vm_task *worker;
     struct compute_replica_sync *sync; /* NULL for a clean-up */
-    struct compute_replica_monitor monitor;
     int lock;
     enum compute_replica_phase phase;
     bool running;
@@ -38,44 +38,16 @@ struct capture {
 
 static void capture_done(struct capture *capture)
 {
-    compute_replica_close_monitor(&capture->monitor);
+    compute_qmp_close_daemon(capture->worker);
     atl_close_ptr(&capture->lock);
 }
 #define CAPTURE_AT_EXIT ATL_CLEANUP(capture_done)
-
-static const char *text_of(struct json_object *json, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(json, name));
-    return text != NULL ? text : "";
-}
-
-static size_t length_of(struct json_object *list)
-{
-    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
-}
 
 static const char *quote(struct capture *capture, const char *text)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     atl_json_string(&out, text, strlen(text));
     return atl_arena_strdup(&capture->worker->arena, out.data);
-}
-
-static enum atl_code command_on(struct capture *capture, const char *command, const char *key,
-                                const char *name, struct atl_error *err)
-{
-    ATL_FREE_AT_EXIT char *arguments = atl_format("{\"%s\":\"%s\"}", key, name);
-    return compute_replica_command(&capture->monitor, command, arguments, NULL, err);
-}
-
-/* *ret_list stays valid across other commands; the caller puts it. */
-static enum atl_code query(struct capture *capture, const char *command, const char *arguments,
-                           struct json_object **ret_list, struct atl_error *err)
-{
-    struct json_object *list = NULL;
-    enum atl_code code = compute_replica_command(&capture->monitor, command, arguments, &list, err);
-    *ret_list = code == ATL_OK ? json_object_get(list) : NULL;
-    return code;
 }
 
 /* --- pausing --- */
@@ -123,19 +95,20 @@ static enum atl_code visit_jobs(struct capture *capture, const char *verb, struc
                                 struct atl_error *err)
 {
     struct json_object *list = NULL;
-    enum atl_code code = query(capture, "query-block-jobs", "{}", &list, err);
+    enum atl_code code = compute_qmp_query(capture->worker, "query-block-jobs", NULL, &list, err);
     jobs->count = jobs->copying = 0;
-    for (size_t i = 0; i < length_of(list); i++) {
+    for (size_t i = 0; i < compute_json_count(list); i++) {
         struct json_object *job = json_object_array_get_idx(list, i);
-        bool concluded = strcmp(text_of(job, "status"), "concluded") == 0;
-        if (strncmp(text_of(job, "device"), JOB_PREFIX, strlen(JOB_PREFIX)) != 0)
+        bool concluded = strcmp(compute_json_text(job, "status"), "concluded") == 0;
+        if (strncmp(compute_json_text(job, "device"), JOB_PREFIX, strlen(JOB_PREFIX)) != 0)
             continue;
         jobs->count++;
-        jobs->copying += !concluded && strcmp(text_of(job, "status"), "pending") != 0;
-        if (text_of(job, "error")[0] != '\0')
-            (void)atl_copy(jobs->error, sizeof jobs->error, text_of(job, "error"));
+        jobs->copying += !concluded && strcmp(compute_json_text(job, "status"), "pending") != 0;
+        if (compute_json_text(job, "error")[0] != '\0')
+            (void)atl_copy(jobs->error, sizeof jobs->error, compute_json_text(job, "error"));
         if (verb != NULL) /* this fails if the job has just changed its state; the caller repeats it */
-            (void)command_on(capture, concluded ? "job-dismiss" : verb, "id", text_of(job, "device"), NULL);
+            (void)compute_qmp_run(capture->worker, concluded ? "job-dismiss" : verb,
+                                  COMPUTE_JSON({"id", .text = compute_json_text(job, "device")}), NULL);
     }
     json_object_put(list);
     return code;
@@ -166,11 +139,12 @@ static enum atl_code wait_for_jobs(struct capture *capture, size_t expected, str
 static enum atl_code close_images(struct capture *capture, struct atl_error *err)
 {
     struct json_object *list = NULL;
-    enum atl_code code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &list, err);
-    for (size_t i = 0; code == ATL_OK && i < length_of(list); i++) {
-        const char *name = text_of(json_object_array_get_idx(list, i), "node-name");
+    enum atl_code code = compute_qmp_list_nodes(capture->worker, &list, err);
+    for (size_t i = 0; code == ATL_OK && i < compute_json_count(list); i++) {
+        const char *name = compute_json_text(json_object_array_get_idx(list, i), "node-name");
         if (strncmp(name, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0)
-            code = command_on(capture, "blockdev-del", "node-name", name, err);
+            code = compute_qmp_run(capture->worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}),
+                                   err);
     }
     json_object_put(list);
     return code;
@@ -216,8 +190,7 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
     capture->phase = compute_replica_read_phase(capture->lock);
     if (!capture->running)
         return set_phase(capture, COMPUTE_REPLICA_IDLE, err);
-    code = compute_replica_open_monitor(&capture->monitor, worker, true, err);
-    return code == ATL_OK && capture->phase != COMPUTE_REPLICA_IDLE ? end_jobs(capture, false, err) : code;
+    return capture->phase != COMPUTE_REPLICA_IDLE ? end_jobs(capture, false, err) : ATL_OK;
 }
 
 static enum atl_code open_image(struct capture *capture, const char *node, const char *format,
@@ -225,19 +198,18 @@ static enum atl_code open_image(struct capture *capture, const char *node, const
 {
     /* A staged image need not survive a crash. */
     bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
-    const char *arguments = atl_arena_format(
-        &capture->worker->arena,
-        "{\"driver\":\"%s\",\"node-name\":\"%s\",\"cache\":{\"no-flush\":%s},%s"
-        "\"file\":{\"driver\":\"file\",\"filename\":%s}}",
-        format, node, is_staged ? "true" : "false",
-        strcmp(format, "qcow2") == 0 && !has_base ? "\"backing\":null," : "", quote(capture, path));
-    return compute_replica_command(&capture->monitor, "blockdev-add", arguments, NULL, err);
+    struct json_object *image = COMPUTE_JSON(
+        {"driver", .text = format}, {"node-name", .text = node},
+        {"cache", .json = COMPUTE_JSON({"no-flush", .json = json_object_new_boolean(is_staged)})},
+        {"file", .json = COMPUTE_JSON({"driver", .text = "file"}, {"filename", .text = path})});
+    if (strcmp(format, "qcow2") == 0 && !has_base)
+        (void)json_object_object_add(image, "backing", NULL);
+    return compute_qmp_run(capture->worker, "blockdev-add", image, err);
 }
 
 static bool is_reliable(struct json_object *bitmap)
 {
-    return strcmp(text_of(bitmap, "recording"), "true") == 0 &&
-           strcmp(text_of(bitmap, "inconsistent"), "true") != 0;
+    return compute_json_flag(bitmap, "recording") && !compute_json_flag(bitmap, "inconsistent");
 }
 
 /* A running guest takes its bitmaps along with its memory; see move/vm_bitmaps.c. */
@@ -245,12 +217,13 @@ static void list_carried(struct capture *capture, struct compute_replica_disk *d
                          struct json_object *bitmaps)
 {
     struct atl_arena *arena = &capture->worker->arena;
-    const char **names = atl_arena_array(arena, const char *, length_of(bitmaps) + 1);
+    const char **names = atl_arena_array(arena, const char *, compute_json_count(bitmaps) + 1);
     size_t count = 0;
-    for (size_t i = 0; capture->sync->selected != NULL && !capture->running && i < length_of(bitmaps); i++) {
+    for (size_t i = 0;
+         capture->sync->selected != NULL && !capture->running && i < compute_json_count(bitmaps); i++) {
         struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
-        if (compute_bitmap_is_backup(text_of(bitmap, "name")) && is_reliable(bitmap))
-            names[count++] = atl_arena_strdup(arena, text_of(bitmap, "name"));
+        if (compute_bitmap_is_backup(compute_json_text(bitmap, "name")) && is_reliable(bitmap))
+            names[count++] = atl_arena_strdup(arena, compute_json_text(bitmap, "name"));
     }
     disk->carried = count > 0 ? names : NULL;
 }
@@ -262,17 +235,14 @@ static enum atl_code read_bitmaps(struct capture *capture, struct compute_replic
     const char *generation = disk->known != NULL ? disk->known->generation : NULL;
     const char *wanted = atl_arena_format(arena, COMPUTE_REPLICA_BITMAP "%s", generation ? generation : "");
     enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < length_of(bitmaps); i++) {
+    for (size_t i = 0; code == ATL_OK && i < compute_json_count(bitmaps); i++) {
         struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
-        const char *name = text_of(bitmap, "name");
+        const char *name = compute_json_text(bitmap, "name");
         if (compute_replica_bitmap_is_obsolete(name, capture->sync->record.data, disk->volid)) {
-            const char *arguments =
-                atl_arena_format(arena, "{\"node\":\"%s\",\"name\":%s}", disk->node, quote(capture, name));
-            code =
-                compute_replica_command(&capture->monitor, "block-dirty-bitmap-remove", arguments, NULL, err);
+            code = compute_vm_remove_bitmap(capture->worker, disk->node, name, err);
         } else if (strcmp(name, wanted) == 0) {
             disk->has_bitmap = is_reliable(bitmap);
-            disk->dirty_bytes = (uint64_t)json_object_get_int64(json_object_object_get(bitmap, "count"));
+            disk->dirty_bytes = compute_json_number(bitmap, "count");
         }
     }
     list_carried(capture, disk, bitmaps);
@@ -282,7 +252,7 @@ static enum atl_code read_bitmaps(struct capture *capture, struct compute_replic
 /* QEMU describes a linked clone in JSON, if libvirt has named its base. The base's node lacks this path. */
 static bool has_path(struct capture *capture, struct json_object *node, const char *path)
 {
-    const char *file = text_of(node, "file");
+    const char *file = compute_json_text(node, "file");
     return strcmp(file, path) == 0 ||
            (strncmp(file, "json:", strlen("json:")) == 0 && strstr(file, quote(capture, path)) != NULL);
 }
@@ -291,9 +261,9 @@ static bool has_path(struct capture *capture, struct json_object *node, const ch
 static struct json_object *find_device_node(struct capture *capture, const char *path,
                                             struct json_object *devices)
 {
-    for (size_t i = 0; i < length_of(devices); i++) {
+    for (size_t i = 0; i < compute_json_count(devices); i++) {
         struct json_object *node = json_object_object_get(json_object_array_get_idx(devices, i), "inserted");
-        if (compute_block_role_of(text_of(node, "drv")) == COMPUTE_BLOCK_IMAGE &&
+        if (compute_block_role_of(compute_json_text(node, "drv")) == COMPUTE_BLOCK_IMAGE &&
             has_path(capture, node, path))
             return node;
     }
@@ -305,9 +275,9 @@ static struct json_object *find_image_node(struct capture *capture, const struct
                                            struct json_object *nodes)
 {
     struct json_object *file = NULL;
-    for (size_t i = 0; i < length_of(nodes); i++) {
+    for (size_t i = 0; i < compute_json_count(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        const char *driver = text_of(node, "drv");
+        const char *driver = compute_json_text(node, "drv");
         if (compute_block_role_of(driver) != COMPUTE_BLOCK_IMAGE || !has_path(capture, node, disk->path))
             continue;
         if (strcmp(driver, disk->format) == 0)
@@ -325,7 +295,7 @@ static enum atl_code find_node(struct capture *capture, struct compute_replica_d
         node = find_image_node(capture, disk, nodes);
     if (node == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
-    disk->node = atl_arena_strdup(&capture->worker->arena, text_of(node, "node-name"));
+    disk->node = atl_arena_strdup(&capture->worker->arena, compute_json_text(node, "node-name"));
     return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
 }
 
@@ -337,7 +307,7 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
     struct json_object *nodes = NULL;
     enum atl_code code = lock_capture(capture, err);
     if (code == ATL_OK && !capture->running)
-        code = compute_replica_open_monitor(&capture->monitor, capture->worker, false, err);
+        code = compute_qmp_open_daemon(capture->worker, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++) {
         struct compute_replica_disk *disk = &sync->disks[i];
         if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
@@ -347,9 +317,9 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
                               disk->path, compute_volume_is_linked(disk->volid), err);
     }
     if (code == ATL_OK && capture->running)
-        code = query(capture, "query-block", "{}", &devices, err);
+        code = compute_qmp_query(capture->worker, "query-block", NULL, &devices, err);
     if (code == ATL_OK)
-        code = query(capture, "query-named-block-nodes", "{\"flat\":true}", &nodes, err);
+        code = compute_qmp_list_nodes(capture->worker, &nodes, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
         if (sync->disks[i].writer == COMPUTE_REPLICA_QEMU)
             code = find_node(capture, &sync->disks[i], devices, nodes, err);
@@ -376,9 +346,8 @@ static enum atl_code compare_disk(struct capture *capture, struct compute_replic
     enum atl_code code = compute_replica_stage(capture->sync, disk, err);
     if (code != ATL_OK || disk->method != COMPUTE_REPLICA_COMPARE)
         return code;
-    const char *arguments =
-        atl_arena_format(&capture->worker->arena, "{\"node\":\"%s\",\"name\":\"" COMPARING "\"}", disk->node);
-    code = compute_replica_command(&capture->monitor, "block-dirty-bitmap-add", arguments, NULL, err);
+    code = compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
+                           COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = COMPARING}), err);
     if (code == ATL_OK)
         code = compute_replica_open_volume(disk, true, &fd, err);
     if (code == ATL_OK)
@@ -407,43 +376,42 @@ static enum atl_code stage_disk(struct capture *capture, size_t index, struct at
                       disk->image, false, err);
 }
 
-static void add_actions(const struct capture *capture, size_t index, struct atl_buf *out)
+static void add_actions(const struct capture *capture, size_t index, struct json_object *actions)
 {
+    struct atl_arena *arena = &capture->worker->arena;
     const struct compute_replica_disk *disk = &capture->sync->disks[index];
-    atl_buf_printf(out,
-                   "{\"type\":\"block-dirty-bitmap-add\",\"data\":{\"node\":\"%s\",\"name\":"
-                   "\"" COMPUTE_REPLICA_BITMAP "%s\",\"persistent\":%s}},",
-                   disk->node, capture->sync->generation,
-                   strcmp(disk->format, "qcow2") == 0 ? "true" : "false");
-    atl_buf_printf(out,
-                   "{\"type\":\"blockdev-backup\",\"data\":{\"job-id\":\"" JOB_PREFIX
-                   "%zu\",\"device\":\"%s\","
-                   "\"target\":\"" IMAGE_PREFIX "%zu\",\"auto-finalize\":false,\"auto-dismiss\":false,",
-                   index, disk->node, index);
-    if (disk->method == COMPUTE_REPLICA_WHOLE)
-        atl_buf_text(out, "\"sync\":\"full\"}}");
-    else if (disk->method == COMPUTE_REPLICA_COMPARE)
-        atl_buf_text(out, "\"sync\":\"bitmap\",\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPARING "\"}}");
-    else
-        atl_buf_printf(out,
-                       "\"sync\":\"bitmap\",\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPUTE_REPLICA_BITMAP
-                       "%s\"}}",
-                       disk->known->generation);
+    const char *next = atl_arena_format(arena, COMPUTE_REPLICA_BITMAP "%s", capture->sync->generation);
+    const char *changes = NULL;
+    if (disk->method == COMPUTE_REPLICA_COMPARE)
+        changes = COMPARING;
+    else if (disk->method != COMPUTE_REPLICA_WHOLE)
+        changes = atl_arena_format(arena, COMPUTE_REPLICA_BITMAP "%s", disk->known->generation);
+    struct json_object *bitmap =
+        COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = next},
+                     {"persistent", .json = json_object_new_boolean(strcmp(disk->format, "qcow2") == 0)});
+    struct json_object *job = COMPUTE_JSON(
+        {"job-id", .text = atl_arena_format(arena, JOB_PREFIX "%zu", index)}, {"device", .text = disk->node},
+        {"target", .text = atl_arena_format(arena, IMAGE_PREFIX "%zu", index)},
+        {"auto-finalize", .json = json_object_new_boolean(false)},
+        {"auto-dismiss", .json = json_object_new_boolean(false)},
+        {"sync", .text = changes != NULL ? "bitmap" : "full"},
+        {"bitmap-mode", .text = changes != NULL ? "never" : NULL}, {"bitmap", .text = changes});
+    compute_json_append(actions,
+                        COMPUTE_JSON({"type", .text = "block-dirty-bitmap-add"}, {"data", .json = bitmap}));
+    compute_json_append(actions, COMPUTE_JSON({"type", .text = "blockdev-backup"}, {"data", .json = job}));
 }
 
 /* One transaction starts all jobs, so they see the disks at the same instant. */
 static enum atl_code start_jobs(struct capture *capture, size_t *ret_count, struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    atl_buf_text(&text, "{\"actions\":[");
+    struct json_object *actions = json_object_new_array();
     for (size_t i = 0; i < capture->sync->disk_count; i++) {
         if (!has_job(&capture->sync->disks[i]))
             continue;
-        atl_buf_text(&text, (*ret_count)++ > 0 ? "," : "");
-        add_actions(capture, i, &text);
+        (*ret_count)++;
+        add_actions(capture, i, actions);
     }
-    atl_buf_text(&text, "]}");
-    return compute_replica_command(&capture->monitor, "transaction", text.data, NULL, err);
+    return compute_qmp_run(capture->worker, "transaction", COMPUTE_JSON({"actions", .json = actions}), err);
 }
 
 /* Copies the volumes that QEMU does not write. */
@@ -472,8 +440,7 @@ static void stage_bitmaps(struct capture *capture)
             const struct compute_bitmap_copy copy = {
                 disk->node, *name, atl_arena_format(arena, IMAGE_PREFIX "%zu", i), *name, true};
             struct atl_error error = {0};
-            if (compute_replica_command(&capture->monitor, "transaction",
-                                        compute_bitmap_copy_actions(&copy, arena), NULL, &error) != ATL_OK)
+            if (compute_vm_copy_bitmap(capture->worker, &copy, &error) != ATL_OK)
                 atl_task_log(capture->worker->task, "%s: the next backup reads the whole disk: %s",
                              disk->name, error.text);
         }

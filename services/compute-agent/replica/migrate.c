@@ -143,29 +143,29 @@ static enum atl_code send_changes(struct compute_move_source *source,
     struct compute_vm_task *worker = &source->worker;
     const char *name = atl_arena_format(&worker->arena, "move-changes-%s", volume->name);
     const char *node = NULL;
-    struct compute_move_job job = {0};
-    enum atl_code code = compute_move_block_name(worker, volume->name, &node, err);
+    struct compute_qmp_job job = {0};
+    enum atl_code code = compute_qmp_find_node(worker, volume->name, &node, err);
     if (code != ATL_OK)
         return code;
-    compute_move_dismiss_mirror(worker, name);
-    code = compute_move_command(
+    compute_qmp_dismiss_job(worker, name);
+    const char *target = atl_arena_format(&worker->arena, "nbd+unix:///%s?socket=%s", volume->name, socket);
+    const char *bitmap = atl_arena_format(&worker->arena, COMPUTE_REPLICA_BITMAP "%s", volume->generation);
+    code = compute_qmp_run(
         worker, "drive-backup",
-        atl_arena_format(
-            &worker->arena,
-            "{\"job-id\":\"%s\",\"device\":\"%s\",\"target\":\"nbd+unix:///%s?socket=%s\","
-            "\"format\":\"raw\",\"mode\":\"existing\",\"auto-dismiss\":false,\"sync\":\"bitmap\","
-            "\"bitmap-mode\":\"never\",\"bitmap\":\"" COMPUTE_REPLICA_BITMAP "%s\"}",
-            name, node, volume->name, socket, volume->generation),
+        COMPUTE_JSON({"job-id", .text = name}, {"device", .text = node}, {"target", .text = target},
+                     {"format", .text = "raw"}, {"mode", .text = "existing"},
+                     {"auto-dismiss", .json = json_object_new_boolean(false)}, {"sync", .text = "bitmap"},
+                     {"bitmap-mode", .text = "never"}, {"bitmap", .text = bitmap}),
         err);
     while (code == ATL_OK && !job.concluded) {
         if (atl_task_stopped(worker->task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         atl_task_pause(worker->task, poll_period);
-        code = compute_move_job(worker, name, &job, err);
+        code = compute_qmp_read_job(worker, name, &job, err);
     }
     if (code == ATL_OK && job.error[0] != '\0')
         return atl_fail(err, ATL_E_IO, volume->name, "%s: %s", volume->name, job.error);
-    compute_move_dismiss_mirror(worker, name);
+    compute_qmp_dismiss_job(worker, name);
     return code;
 }
 
@@ -204,14 +204,14 @@ void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__
         if (planned->generation == NULL ||
             strcmp(planned->move, compute_move_to_text(COMPUTE_MOVE_MIRROR)) != 0)
             continue;
+        const char *bitmap =
+            atl_arena_format(&worker->arena, COMPUTE_REPLICA_BITMAP "%s", planned->generation);
         bool is_qcow2 = planned->format != NULL && strcmp(planned->format, "qcow2") == 0;
-        if (compute_move_block_name(worker, planned->name, &node, &error) != ATL_OK ||
-            compute_move_command(worker, "block-dirty-bitmap-add",
-                                 atl_arena_format(&worker->arena,
-                                                  "{\"node\":\"%s\",\"name\":\"" COMPUTE_REPLICA_BITMAP
-                                                  "%s\",\"persistent\":%s}",
-                                                  node, planned->generation, is_qcow2 ? "true" : "false"),
-                                 &error) != ATL_OK)
+        if (compute_qmp_find_node(worker, planned->name, &node, &error) != ATL_OK ||
+            compute_qmp_run(worker, "block-dirty-bitmap-add",
+                            COMPUTE_JSON({"node", .text = node}, {"name", .text = bitmap},
+                                         {"persistent", .json = json_object_new_boolean(is_qcow2)}),
+                            &error) != ATL_OK)
             atl_task_log(worker->task, "%s: the next replication sends the whole disk: %s", planned->name,
                          error.text);
     }

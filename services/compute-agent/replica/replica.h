@@ -184,30 +184,6 @@ ATL_MUST_CHECK enum atl_code compute_replica_discard(struct compute_guest_task *
 void compute_replica_leave(struct compute_guest_task *guest, const char *target,
                            const Atoll__Replication__V1__Replica *moved);
 
-/* --- monitor.c: QMP, with the guest's QEMU or, for a stopped guest, with qemu-storage-daemon --- */
-
-struct json_object;
-
-struct compute_replica_monitor {
-    struct compute_vm_task *worker;
-    struct atl_process *daemon;
-    bool daemon_ended;
-    int socket; /* to the daemon; -1: the guest runs */
-    struct atl_buf input;
-    struct json_object *answer;
-};
-
-/* Close the monitor in any case. */
-ATL_MUST_CHECK enum atl_code compute_replica_open_monitor(struct compute_replica_monitor *monitor,
-                                                          struct compute_vm_task *worker, bool running,
-                                                          struct atl_error *err);
-/* Waits until the daemon has closed its images. */
-void compute_replica_close_monitor(struct compute_replica_monitor *monitor);
-/* arguments: a JSON object. *ret_value (may be NULL) is borrowed until the next command. */
-ATL_MUST_CHECK enum atl_code compute_replica_command(struct compute_replica_monitor *monitor,
-                                                     const char *command, const char *arguments,
-                                                     struct json_object **ret_value, struct atl_error *err);
-
 /* The tasks. */
 atl_task_fn compute_replica_task_run, compute_replica_task_clean, compute_replica_task_adopt,
     compute_replica_task_recover;

@@ -21,6 +21,7 @@ struct compute_vm_task {
     struct atl_bus *bus;
     const struct compute_driver *driver;
     void *hypervisor;
+    struct compute_qmp_daemon *daemon; /* see vm/qmp.h; usually NULL */
     struct compute_guest_task guest;
     struct compute_file file;
     const char *passes_lock;             /* a `lock` that compute_vm_lock_guest() accepts, or NULL */

@@ -94,18 +94,6 @@ bool compute_bitmap_is_backup(const char *name)
     return strncmp(name, BITMAP_PREFIX, strlen(BITMAP_PREFIX)) == 0 && strpbrk(name, "\"\\") == NULL;
 }
 
-char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena)
-{
-    return atl_arena_format(arena,
-                            "{\"actions\":[{\"type\":\"block-dirty-bitmap-add\",\"data\":{\"node\":\"%s\","
-                            "\"name\":\"%s\",\"granularity\":%d,\"persistent\":%s}},"
-                            "{\"type\":\"block-dirty-bitmap-merge\",\"data\":{\"node\":\"%s\","
-                            "\"target\":\"%s\",\"bitmaps\":[{\"node\":\"%s\",\"name\":\"%s\"}]}}]}",
-                            copy->to_node, copy->to, COMPUTE_BITMAP_GRANULARITY,
-                            copy->persistent ? "true" : "false", copy->to_node, copy->to, copy->from_node,
-                            copy->from);
-}
-
 /* --- restore --- */
 
 struct planner {

@@ -31,14 +31,6 @@ bool compute_bitmap_is_backup(const char *name);
 
 enum { COMPUTE_BITMAP_GRANULARITY = 4 << 20 };
 
-struct compute_bitmap_copy {
-    const char *from_node, *from;
-    const char *to_node, *to;
-    bool persistent;
-};
-/* Returns the arguments of a QMP transaction that creates the copy. If it fails, no empty bitmap remains. */
-char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena);
-
 enum compute_block_role {
     COMPUTE_BLOCK_IMAGE,  /* presents the content of a volume */
     COMPUTE_BLOCK_FILTER, /* a job has put it on top of the image, and removes it at its end */

@@ -1,0 +1,173 @@
+/* The QMP client; see qmp.h. */
+#include "vm/qmp.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "io/fs.h"
+#include "io/process.h"
+
+enum { ANSWER_MAX = 8 << 20 };
+
+static const atl_ns answer_within = 120 * ATL_SECOND;
+
+struct compute_qmp_daemon {
+    struct atl_process *process;
+    bool has_ended;
+    int socket;
+    struct atl_buf input;
+};
+
+/* --- qemu-storage-daemon --- */
+
+static void on_daemon_ended(const struct atl_process_end *end, void *user)
+{
+    (void)end;
+    ((struct compute_qmp_daemon *)user)->has_ended = true;
+}
+
+enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl_error *err)
+{
+    /* If the worker is killed, the daemon must release the images. */
+    static const char *const argv[] = {"setpriv",
+                                       "--pdeathsig=TERM",
+                                       "--no-new-privs",
+                                       "--bounding-set=-all,+dac_override",
+                                       "qemu-storage-daemon",
+                                       "--chardev",
+                                       "socket,id=qmp,fd=3",
+                                       "--monitor",
+                                       "chardev=qmp",
+                                       NULL};
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot create a socket: %s", strerror(errno));
+    struct compute_qmp_daemon *daemon = atl_new0(struct compute_qmp_daemon);
+    daemon->socket = ends[0];
+    worker->daemon = daemon;
+    const struct atl_process_options options = {.argv = argv, .pass = &ends[1], .pass_count = 1};
+    enum atl_code code = atl_process_start(atl_task_loop(worker->task), &options, on_daemon_ended, daemon,
+                                           &daemon->process, err);
+    (void)close(ends[1]);
+    return code == ATL_OK ? compute_qmp_run(worker, "qmp_capabilities", NULL, err) : code;
+}
+
+void compute_qmp_close_daemon(struct compute_vm_task *worker)
+{
+    struct compute_qmp_daemon *daemon = worker->daemon;
+    if (daemon == NULL)
+        return;
+    if (daemon->process != NULL && !daemon->has_ended) {
+        (void)compute_qmp_run(worker, "quit", NULL, NULL); /* it may exit without an answer */
+        if (!atl_loop_wait(atl_task_loop(worker->task), &daemon->has_ended, answer_within))
+            atl_process_free(daemon->process);
+    }
+    atl_close_ptr(&daemon->socket);
+    atl_buf_done(&daemon->input);
+    free(ATL_STEAL(worker->daemon));
+}
+
+/* Parses the next line. *ret_message is NULL if it is not JSON. */
+static enum atl_code read_message(struct compute_qmp_daemon *daemon, atl_ns end,
+                                  struct json_object **ret_message, struct atl_error *err)
+{
+    struct atl_buf *input = &daemon->input;
+    char *newline = NULL;
+    while (input->length == 0 || (newline = memchr(input->data, '\n', input->length)) == NULL) {
+        char bytes[4096];
+        struct pollfd readable = {.fd = daemon->socket, .events = POLLIN};
+        if (atl_clock_monotonic() > end || input->length > ANSWER_MAX)
+            return atl_fail(err, ATL_E_DEADLINE, NULL, "qemu-storage-daemon does not answer");
+        if (poll(&readable, 1, 1000) <= 0)
+            continue;
+        ssize_t got = read(daemon->socket, bytes, sizeof bytes);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return atl_fail(err, ATL_E_IO, NULL, "qemu-storage-daemon has exited");
+        atl_buf_add(input, bytes, got > 0 ? (size_t)got : 0);
+    }
+    *newline = '\0';
+    *ret_message = json_tokener_parse(input->data);
+    input->length -= (size_t)(newline + 1 - input->data);
+    memmove(input->data, newline + 1, input->length);
+    return ATL_OK;
+}
+
+static char *format_command(const char *command, struct json_object *arguments)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *message =
+        COMPUTE_JSON({"execute", .text = command}, {"arguments", .json = arguments});
+    return atl_strdup(
+        json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
+}
+
+static enum atl_code exchange_with_daemon(struct compute_qmp_daemon *daemon, const char *command,
+                                          struct json_object *arguments, struct json_object **ret_answer,
+                                          struct atl_error *err)
+{
+    const atl_ns end = atl_clock_monotonic() + answer_within;
+    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
+    if (!atl_write_all(daemon->socket, text, strlen(text)))
+        return atl_fail(err, ATL_E_IO, NULL, "qemu-storage-daemon has exited");
+    for (;;) { /* skips the greeting and the events */
+        COMPUTE_JSON_AT_EXIT struct json_object *message = NULL;
+        enum atl_code code = read_message(daemon, end, &message, err);
+        if (code != ATL_OK)
+            return code;
+        if (compute_json_member(message, "return") != NULL || compute_json_member(message, "error") != NULL) {
+            *ret_answer = ATL_STEAL(message);
+            return ATL_OK;
+        }
+    }
+}
+
+/* --- commands --- */
+
+enum atl_code compute_qmp_exchange(const struct compute_driver *driver, void *hypervisor, uint32_t vmid,
+                                   const char *command, struct json_object *arguments,
+                                   struct json_object **ret_answer, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
+    ATL_FREE_AT_EXIT char *answer = NULL;
+    enum atl_code code = driver->qmp(hypervisor, vmid, text, &answer, err);
+    if (code == ATL_OK)
+        *ret_answer = json_tokener_parse(answer);
+    return code;
+}
+
+enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *command,
+                                struct json_object *arguments, struct json_object **ret_value,
+                                struct atl_error *err)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *answer = NULL;
+    enum atl_code code = worker->daemon != NULL
+                             ? exchange_with_daemon(worker->daemon, command, arguments, &answer, err)
+                             : compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid,
+                                                    command, arguments, &answer, err);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *value = compute_json_member(answer, "return");
+    const char *reason = compute_json_text(compute_json_member(answer, "error"), "desc");
+    if (value == NULL)
+        return atl_fail(err, ATL_E_IO, NULL, "QEMU rejected %s: %s", command,
+                        reason[0] != '\0' ? reason : "no reason given");
+    *ret_value = json_object_get(value);
+    return ATL_OK;
+}
+
+enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *command,
+                              struct json_object *arguments, struct atl_error *err)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *value = NULL;
+    return compute_qmp_query(worker, command, arguments, &value, err);
+}
+
+enum atl_code compute_qmp_pass_fd(struct compute_vm_task *worker, const char *command,
+                                  struct json_object *arguments, int fd, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
+    return worker->driver->volumes->qmp_with_fd(worker->hypervisor, worker->spec->vmid, text, fd, err);
+}

@@ -1,0 +1,84 @@
+/*
+ * The QMP client of task workers. It talks to the guest's QEMU through the driver, or to a
+ * qemu-storage-daemon that opens the disks of a stopped guest.
+ *
+ * Each function takes `arguments`, an object from COMPUTE_JSON() or NULL.
+ * Errors: ATL_E_IO QEMU rejected the command; ATL_E_DEADLINE; those of the driver.
+ */
+#ifndef COMPUTE_VM_QMP_H
+#define COMPUTE_VM_QMP_H
+
+#include "vm/json.h"
+#include "vm/task.h"
+
+enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *command,
+                              struct json_object *arguments, struct atl_error *err);
+/* The same with the result, which the caller puts. */
+ATL_MUST_CHECK enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *command,
+                                               struct json_object *arguments, struct json_object **ret_value,
+                                               struct atl_error *err);
+/* Runs getfd or add-fd, which give the guest's QEMU a copy of the descriptor. */
+ATL_MUST_CHECK enum atl_code compute_qmp_pass_fd(struct compute_vm_task *worker, const char *command,
+                                                 struct json_object *arguments, int fd,
+                                                 struct atl_error *err);
+/* For a caller without a worker. The caller puts the whole answer, which has a member "return" or "error". */
+ATL_MUST_CHECK enum atl_code compute_qmp_exchange(const struct compute_driver *driver, void *hypervisor,
+                                                  uint32_t vmid, const char *command,
+                                                  struct json_object *arguments,
+                                                  struct json_object **ret_answer, struct atl_error *err);
+
+/* The daemon gets the worker's commands until it is closed. Close it also if the start has failed. */
+ATL_MUST_CHECK enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl_error *err);
+/* Waits until the daemon, if there is one, has closed its images. */
+void compute_qmp_close_daemon(struct compute_vm_task *worker);
+
+/* --- the state of the guest, its migration and its jobs (qmp_state.c) --- */
+
+/* The result of query-migrate. */
+struct compute_qmp_migration {
+    char status[24]; /* "active", "pre-switchover", "completed", "failed", "cancelled", "none" ... */
+    uint64_t total, transferred, remaining;
+    uint64_t bytes_s;
+    uint64_t rounds;
+    uint64_t downtime_ms; /* as far as QEMU knows */
+    char error[192];
+};
+
+ATL_MUST_CHECK enum atl_code compute_qmp_set_capability(struct compute_vm_task *worker, const char *name,
+                                                        bool on, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_qmp_read_migration(struct compute_vm_task *worker,
+                                                        struct compute_qmp_migration *ret_state,
+                                                        struct atl_error *err);
+/* "running", "paused", "inmigrate", "postmigrate" ... */
+ATL_MUST_CHECK enum atl_code compute_qmp_read_status(struct compute_vm_task *worker, char status[24],
+                                                     struct atl_error *err);
+/* Returns QEMU's block node name for a drive ("scsi0"), in the arena. */
+ATL_MUST_CHECK enum atl_code compute_qmp_find_node(struct compute_vm_task *worker, const char *drive,
+                                                   const char **ret_name, struct atl_error *err);
+/* The progress of a mirror job. compute_qmp_read_job() fails with ATL_E_ABSENT if the job does not exist. */
+struct compute_qmp_job {
+    bool concluded; /* the job has ended; `error` has its result */
+    bool ready;
+    uint64_t done, total;
+    char error[192];
+};
+ATL_MUST_CHECK enum atl_code compute_qmp_read_job(struct compute_vm_task *worker, const char *name,
+                                                  struct compute_qmp_job *ret_job, struct atl_error *err);
+/* Removes a concluded mirror job from QEMU. Does nothing if there is none. */
+void compute_qmp_dismiss_job(struct compute_vm_task *worker, const char *name);
+
+/* Lists all block nodes. The caller puts the list. */
+ATL_MUST_CHECK enum atl_code compute_qmp_list_nodes(struct compute_vm_task *worker,
+                                                    struct json_object **ret_nodes, struct atl_error *err);
+/* Starts the NBD server on a Unix socket. */
+ATL_MUST_CHECK enum atl_code compute_qmp_start_nbd(struct compute_vm_task *worker, const char *path,
+                                                   struct atl_error *err);
+
+/* Cancel an outgoing migration and its mirror jobs. The second also resumes the guest. Both are idempotent.
+ */
+enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_qmp_cancel_and_resume(struct compute_vm_task *worker, struct atl_error *err);
+/* Resumes a guest that has received its memory, and announces its MAC addresses. */
+enum atl_code compute_qmp_resume_and_announce(struct compute_vm_task *worker, struct atl_error *err);
+
+#endif
