@@ -9,10 +9,12 @@
 #include "backup/backup.h"
 #include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
+#include "disks/rpc.h"
 #include "guest/boot.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "move/module.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
 #include "pure/codec.h"
@@ -22,10 +24,11 @@
 #include "tree/cache_text.h"
 
 static const struct compute_module *const all_modules[] = {
-    &compute_vm_module,         &compute_ha_module,           &compute_ct_module,
-    &compute_node_module,       &compute_console_module,      &compute_schedule_module,
-    &compute_backup_module,     &compute_vm_backup_module,    &compute_ct_backup_module,
-    &compute_job_assist_module, &compute_file_restore_module, &compute_replica_module,
+    &compute_vm_module,           &compute_ha_module,        &compute_ct_module,
+    &compute_disks_module,        &compute_move_module,      &compute_node_module,
+    &compute_console_module,      &compute_schedule_module,  &compute_backup_module,
+    &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
+    &compute_file_restore_module, &compute_replica_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
@@ -49,6 +52,13 @@ static const char *const parent_tasks[] = {
     "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
 static const struct atl_task_lane lanes[] = {
     {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
+
+void compute_attach_modules(void)
+{
+    for (size_t i = 0; i < ATL_COUNT(all_modules); i++)
+        if (all_modules[i]->attach != NULL)
+            all_modules[i]->attach();
+}
 
 const struct atl_task_type *compute_task_types(size_t *ret_count)
 {

@@ -125,6 +125,9 @@ struct compute_boot_guest {
 
 struct compute_module {
     const char *name; /* "qemu", "lxc", "node" */
+    /* Sets the hooks of the subjects below (vm/hooks.h, ct/hooks.h, move/hooks.h), also in a worker.
+     * Optional. */
+    void (*attach)(void);
     /* Registers the methods and watches. The tree cache may still be empty. */
     enum atl_code (*open)(struct compute_agent *compute, void **ret_self, struct atl_error *err);
     void (*close)(void *self);
@@ -165,6 +168,8 @@ void *compute_module_state(const struct compute_agent *compute, const struct com
 ATL_MUST_CHECK enum atl_code compute_open(struct atl_program *program, const struct compute_options *options,
                                           struct compute_agent **ret_compute, struct atl_error *err);
 void compute_close(struct compute_agent **compute);
+/* Calls attach() of all modules. Call it first. */
+void compute_attach_modules(void);
 /* Returns the task types of all modules, in a static table. */
 const struct atl_task_type *compute_task_types(size_t *ret_count);
 

@@ -59,6 +59,7 @@ static void stop(void *self)
 int main(int argc, char **argv)
 {
     size_t task_count = 0;
+    compute_attach_modules();
     const struct atl_task_type *tasks = compute_task_types(&task_count);
     return atl_program_main(
         &(const struct atl_program_spec){.name = "compute-agent",

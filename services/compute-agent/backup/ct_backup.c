@@ -7,6 +7,7 @@
 
 #include "atoll/backup/v1/files.msg.h"
 #include "ct/ct.h"
+#include "ct/hooks.h"
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/process.h"
@@ -126,5 +127,18 @@ static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
 static const struct atl_task_type tasks[] = {{"vzbackup", compute_ct_task_backup},
                                              {"vzrestore", compute_ct_task_restore}};
 
-const struct compute_module compute_ct_backup_module = {
-    .name = "ct-backup", .open = open_module, .tasks = tasks, .task_count = ATL_COUNT(tasks)};
+static void attach_module(void)
+{
+    static const struct compute_ct_step steps[] = {{"end-backup", 2, compute_ct_step_end_backup},
+                                                   {"undo-restore", 1, compute_ct_step_undo_restore},
+                                                   {0}};
+    compute_ct_hooks.backup_steps = steps;
+    compute_ct_hooks.start_restore = compute_ct_start_restore;
+    compute_ct_hooks.restore_new = compute_ct_restore_new;
+}
+
+const struct compute_module compute_ct_backup_module = {.name = "ct-backup",
+                                                        .attach = attach_module,
+                                                        .open = open_module,
+                                                        .tasks = tasks,
+                                                        .task_count = ATL_COUNT(tasks)};

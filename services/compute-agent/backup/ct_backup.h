@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/files.pb-c.h"
 #include "atoll/lxc/v1/files.pb-c.h"
 #include "backup/backup.h"
+#include "ct/ct.h"
 #include "ct/journal.h"
 
 /*
@@ -58,5 +59,15 @@ ATL_MUST_CHECK enum atl_code compute_ct_restore_live(struct compute_ct_task *wor
                                                      const Atoll__Lxc__V1__Config *checked,
                                                      struct compute_ct_transfer *transfer,
                                                      struct atl_error *err);
+
+/* Answers a creation with `restore`. */
+void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,
+                              const Atoll__Lxc__V1__CreateRequest *create);
+/* Fills the reserved file of the worker from a backup. It is a part of the create task. */
+ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
+
+/* Steps of the journal. */
+compute_ct_step_fn compute_ct_step_end_backup;   /* end-backup SNAPSHOT|- thaw|keep|start */
+compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - KEEP... */
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/config.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "vm/hooks.h"
 #include "vm/vm.h"
 
 void compute_vm_backup_start(struct compute_agent *compute, struct atl_request *request,
@@ -36,5 +37,13 @@ static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
 static const struct atl_task_type tasks[] = {{"qmbackup", compute_vm_task_backup},
                                              {"qmrestore", compute_vm_task_restore}};
 
-const struct compute_module compute_vm_backup_module = {
-    .name = "vm-backup", .open = open_module, .tasks = tasks, .task_count = ATL_COUNT(tasks)};
+static void attach_module(void)
+{
+    compute_vm_hooks.restore = compute_vm_restore;
+}
+
+const struct compute_module compute_vm_backup_module = {.name = "vm-backup",
+                                                        .attach = attach_module,
+                                                        .open = open_module,
+                                                        .tasks = tasks,
+                                                        .task_count = ATL_COUNT(tasks)};

@@ -6,6 +6,7 @@
 #include "core/vm/backup.h"
 #include "disks/operation.h"
 #include "io/process.h"
+#include "vm/vm.h"
 
 struct json_object;
 
@@ -134,5 +135,9 @@ void compute_vm_export_close_files(struct compute_vm_task *worker);
 /* Starts the guest on the backup, and copies the listed drives. The mover's job has all disks. */
 ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char *drives,
                                                      struct atl_error *err);
+
+/* The part of the method Create that restores a backup. */
+void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,
+                        const Atoll__Qemu__V1__CreateRequest *in);
 
 #endif

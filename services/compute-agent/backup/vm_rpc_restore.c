@@ -10,7 +10,6 @@
 #include "core/vm/request.h"
 #include "guest/create.h"
 #include "guest/ha.h"
-#include "vm/restore.h"
 
 struct restore_op { /* in the request's arena */
     struct compute_vm_module *qemu;

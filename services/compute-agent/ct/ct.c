@@ -11,9 +11,12 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "ct/hooks.h"
 #include "ct/task.h"
 #include "io/log.h"
 #include "node/push.h"
+
+struct compute_ct_hooks compute_ct_hooks;
 
 /* --- running containers --- */
 
@@ -428,7 +431,7 @@ static void sweep_file(const char *path, const struct atl_file *file, void *user
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (vmid == 0)
         return;
-    compute_ct_move_sweep(module, vmid);
+    compute_ct_hooks.sweep_move(module, vmid);
     compute_ct_volumes_sweep(module, vmid);
 }
 
@@ -443,7 +446,7 @@ static void on_batch(void *user)
     compute_cleanup_start(module->cleanup);
     compute_guest_folder(&compute_ct_kind, module->compute->options.node, prefix);
     atl_tree_cache_each(module->compute->tree_cache, prefix, sweep_file, module);
-    compute_ct_move_sweep_rest(module);
+    compute_ct_hooks.sweep_other_moves(module);
 }
 
 static void module_task_changed(void *self, const struct atl_task_info *info)
@@ -460,31 +463,35 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     if (guest != NULL)
         guest->stopped_by_task = false;
     compute_cleanup_task_ended(module->cleanup, info);
-    compute_ct_move_changed(module, info, (uint32_t)vmid);
+    compute_ct_hooks.move_changed(module, info, (uint32_t)vmid);
     compute_ct_volumes_changed(module, info, (uint32_t)vmid);
     release_volumes(module, (uint32_t)vmid);
     compute_push_soon(module->compute->push);
 }
 
-static const struct atl_handler handlers[] = {
-    {"List", compute_ct_rpc_list},
-    {"Create", compute_ct_rpc_create},
-    {"Delete", compute_ct_rpc_delete},
-    {"GetConfig", compute_ct_rpc_get_config},
-    {"UpdateConfig", compute_ct_rpc_update_config},
-    {"GetPending", compute_ct_rpc_get_pending},
-    {"GetStatus", compute_ct_rpc_get_status},
-    {"Start", compute_ct_rpc_start},
-    {"Stop", compute_ct_rpc_stop},
-    {"Shutdown", compute_ct_rpc_shutdown},
-    {"Reboot", compute_ct_rpc_reboot},
-    {"Suspend", compute_ct_rpc_suspend},
-    {"Resume", compute_ct_rpc_resume},
-    {"Resize", compute_ct_rpc_resize},
-    {"Migrate", compute_ct_rpc_migrate},
-    {"MigratePrecondition", compute_ct_rpc_migrate_precondition},
-    {"GetInterfaces", compute_ct_rpc_get_interfaces},
-};
+static void serve_methods(struct compute_ct_module *module)
+{
+    const struct atl_handler handlers[] = {
+        {"List", compute_ct_rpc_list},
+        {"Create", compute_ct_rpc_create},
+        {"Delete", compute_ct_rpc_delete},
+        {"GetConfig", compute_ct_rpc_get_config},
+        {"UpdateConfig", compute_ct_rpc_update_config},
+        {"GetPending", compute_ct_rpc_get_pending},
+        {"GetStatus", compute_ct_rpc_get_status},
+        {"Start", compute_ct_rpc_start},
+        {"Stop", compute_ct_rpc_stop},
+        {"Shutdown", compute_ct_rpc_shutdown},
+        {"Reboot", compute_ct_rpc_reboot},
+        {"Suspend", compute_ct_rpc_suspend},
+        {"Resume", compute_ct_rpc_resume},
+        {"Resize", compute_ct_rpc_resize},
+        {"Migrate", compute_ct_hooks.migrate},
+        {"MigratePrecondition", compute_ct_hooks.migrate_precondition},
+        {"GetInterfaces", compute_ct_rpc_get_interfaces},
+    };
+    atl_bus_serve(module->compute->bus, &atl_svc_lxc_v1_Lxc, handlers, ATL_COUNT(handlers), module);
+}
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
@@ -517,9 +524,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                     .user = module};
     module->cleanup = compute_cleanup_open(&cleanup);
     atl_tree_cache_on_batch(compute->tree_cache, on_batch, module);
-    atl_bus_serve(compute->bus, &atl_svc_lxc_v1_Lxc, handlers, ATL_COUNT(handlers), module);
-    compute_ct_remote_serve(module);
-    compute_ct_move_serve(module);
+    serve_methods(module);
     compute_ct_volumes_serve(module);
     *ret_self = module;
     return ATL_OK;

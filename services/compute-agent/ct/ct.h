@@ -119,21 +119,6 @@ void compute_ct_rpc_roll_back(struct atl_request *request, const ProtobufCMessag
 void compute_ct_rpc_feature(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user);
 
-/*
- * Migration (move/rpc_ct.c). _changed() handles the end of a task; _sweep() recovers a container that is
- * still locked when the agent starts.
- */
-void compute_ct_remote_serve(struct compute_ct_module *module);
-void compute_ct_move_serve(struct compute_ct_module *module);
-void compute_ct_move_changed(struct compute_ct_module *module, const struct atl_task_info *info,
-                             uint32_t vmid);
-void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid);
-/* Recovers interrupted migrations of containers that were already handed over. */
-void compute_ct_move_sweep_rest(struct compute_ct_module *module);
-void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_migrate_precondition(struct atl_request *request, const ProtobufCMessage *input,
-                                         void *user);
-
 /* Requires Sys.Modify on / for an action that reaches the host. Errors: ATL_E_DENIED, which names the action.
  */
 ATL_MUST_CHECK enum atl_code compute_ct_require_host_privilege(struct compute_ct_module *module,
@@ -169,9 +154,6 @@ ATL_MUST_CHECK enum atl_code compute_ct_check_allocate(struct compute_ct_module 
                                                        struct atl_request *request,
                                                        const Atoll__Lxc__V1__CreateRequest *create,
                                                        struct atl_error *err);
-/* Answers a creation with `restore` (in backup/). */
-void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,
-                              const Atoll__Lxc__V1__CreateRequest *create);
 
 /* Checks that the bridges for a start exist. Errors: ATL_E_STATE, naming the interface and the bridge. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_bridges(const Atoll__Lxc__V1__Config *config,

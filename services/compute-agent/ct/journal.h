@@ -27,16 +27,20 @@ void compute_ct_journal_undo(struct compute_ct_task *worker);
 /* The steps. words: the arguments, NULL-terminated. */
 typedef enum atl_code compute_ct_step_fn(struct compute_ct_task *worker, char *const *words,
                                          struct atl_error *err);
+
+struct compute_ct_step {
+    const char *name;
+    size_t words; /* at least */
+    compute_ct_step_fn *fn;
+};
 compute_ct_step_fn compute_ct_step_undo_snapshot;   /* undo-snapshot NAME thaw|keep */
 compute_ct_step_fn compute_ct_step_delete_snapshot; /* delete-snapshot NAME force|strict */
 compute_ct_step_fn compute_ct_step_roll_back;       /* rollback NAME */
 compute_ct_step_fn compute_ct_step_template;        /* template */
 compute_ct_step_fn compute_ct_step_undo_copy;       /* undo-copy KEEP...: see compute_cleanup_keeps() */
-compute_ct_step_fn compute_ct_step_end_backup;      /* end-backup SNAPSHOT|- thaw|keep|start; in backup/ */
-compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - KEEP...; in backup/ */
-compute_ct_step_fn compute_ct_step_free;         /* free VOLUME */
-compute_ct_step_fn compute_ct_step_resize;       /* resize SLOT BYTES */
-compute_ct_step_fn compute_ct_step_give;         /* give SLOT TARGET_VMID TARGET_SLOT NEW_VOLUME */
+compute_ct_step_fn compute_ct_step_free;            /* free VOLUME */
+compute_ct_step_fn compute_ct_step_resize;          /* resize SLOT BYTES */
+compute_ct_step_fn compute_ct_step_give;            /* give SLOT TARGET_VMID TARGET_SLOT NEW_VOLUME */
 
 enum atl_code compute_ct_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
                                        struct atl_error *err);

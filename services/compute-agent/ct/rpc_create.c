@@ -11,6 +11,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "ct/hooks.h"
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "guest/hook.h"
@@ -347,7 +348,7 @@ void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *
 {
     const Atoll__Lxc__V1__CreateRequest *in = (const Atoll__Lxc__V1__CreateRequest *)input;
     if (in->restore) {
-        compute_ct_start_restore(user, request, in);
+        compute_ct_hooks.start_restore(user, request, in);
         return;
     }
     struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);

@@ -10,7 +10,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "compute.h"
 #include "core/ct/effect.h"
-#include "ct/replica_hooks.h"
+#include "ct/hooks.h"
 #include "guest/hook.h"
 #include "io/loop.h"
 
@@ -46,7 +46,7 @@ enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, stru
 
 enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_replica_interrupt_ct(worker, err);
+    enum atl_code code = compute_ct_hooks.interrupt_replica(worker, err);
     return code == ATL_OK
                ? compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err)
                : code;

@@ -89,14 +89,12 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 18 };
+enum { COMPUTE_CT_TASKS = 16 };
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
 ATL_MUST_CHECK enum atl_code compute_ct_clone(struct compute_ct_task *worker, struct atl_error *err);
 
-/* Fills the reserved file of the worker from a backup (in backup/). It is a part of the create task. */
-ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
 /* Creates the volumes that worker->doc gives as STORAGE:SIZE. After a failure, some of them may exist. */
 ATL_MUST_CHECK enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
 /* Replaces worker->doc by the configuration of the create request, creates its volumes and unpacks the
@@ -106,11 +104,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_fill_from_template(struct compute_ct_tas
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
-atl_task_fn compute_ct_task_remote; /* in move/ */
-
-/* In task_create.c, task_remove.c, task_resize.c and move/task_ct.c. */
-enum atl_code compute_ct_task_migrate(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err);
+/* In task_create.c, task_remove.c and task_resize.c. */
 enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err);
 enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec, size_t size,

@@ -9,10 +9,10 @@
 #include "core/ct/image.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
+#include "ct/hooks.h"
 #include "ct/task.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
-#include "guest/incoming.h"
 #include "io/loop.h"
 #include "io/random.h"
 
@@ -270,7 +270,7 @@ static enum atl_code create_container(struct create_op *create_op, struct atl_er
 static enum atl_code receive_container(struct compute_ct_task *worker, struct atl_error *err)
 {
     struct atl_error error = {0};
-    enum atl_code code = compute_guest_receive(&worker->guest, worker->spec->incoming, err);
+    enum atl_code code = compute_ct_hooks.receive(&worker->guest, worker->spec->incoming, err);
     if (code == ATL_OK && worker->spec->incoming->start &&
         (compute_ct_read_config(worker, &error) != ATL_OK ||
          compute_ct_start_guest(worker, &error) != ATL_OK))
@@ -311,7 +311,7 @@ enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec,
     if (worker.spec->incoming != NULL)
         return receive_container(&worker, err);
     if (worker.spec->create->restore)
-        return compute_ct_restore_new(&worker, err);
+        return compute_ct_hooks.restore_new(&worker, err);
     struct create_op create_op = {.worker = &worker, .config = worker.spec->create->config};
     code = create_container(&create_op, err);
     worker.driver->clean(&worker.host, worker.vmid);

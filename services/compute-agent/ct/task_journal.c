@@ -1,24 +1,31 @@
 /* Writes and runs the journal of an operation on a container's volumes; see journal.h. */
 #include <string.h>
 
+#include "ct/hooks.h"
 #include "ct/journal.h"
 
-static const struct {
-    const char *name;
-    size_t words; /* at least */
-    compute_ct_step_fn *fn;
-} steps[] = {
+static const struct compute_ct_step steps[] = {
     {"undo-snapshot", 2, compute_ct_step_undo_snapshot},
     {"delete-snapshot", 2, compute_ct_step_delete_snapshot},
     {"rollback", 1, compute_ct_step_roll_back},
     {"template", 0, compute_ct_step_template},
     {"undo-copy", 0, compute_ct_step_undo_copy},
-    {"end-backup", 2, compute_ct_step_end_backup},
-    {"undo-restore", 1, compute_ct_step_undo_restore},
     {"free", 1, compute_ct_step_free},
     {"resize", 2, compute_ct_step_resize},
     {"give", 4, compute_ct_step_give},
+    {0},
 };
+
+/* Returns NULL if no step has this name and accepts so few words. */
+static const struct compute_ct_step *find_step(const char *name, size_t words)
+{
+    const struct compute_ct_step *const tables[] = {steps, compute_ct_hooks.backup_steps};
+    for (size_t i = 0; i < ATL_COUNT(tables); i++)
+        for (const struct compute_ct_step *step = tables[i]; step->name != NULL; step++)
+            if (strcmp(step->name, name) == 0 && words >= step->words)
+                return step;
+    return NULL;
+}
 
 enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
@@ -45,9 +52,9 @@ enum atl_code compute_ct_journal_run(struct compute_ct_task *worker, struct atl_
     size_t count = 0;
     while (rest != NULL)
         words[count++] = strsep(&rest, " ");
-    for (size_t i = 0; i < ATL_COUNT(steps); i++)
-        if (count > steps[i].words && strcmp(words[0], steps[i].name) == 0)
-            return steps[i].fn(worker, words + 1, err);
+    const struct compute_ct_step *step = find_step(words[0], count - 1);
+    if (step != NULL)
+        return step->fn(worker, words + 1, err);
     return atl_fail(err, ATL_E_STATE, NULL, "this version cannot repair '%s'", worker->doc.now->journal);
 }
 

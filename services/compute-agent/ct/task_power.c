@@ -2,8 +2,8 @@
 #include <signal.h>
 #include <string.h>
 
+#include "ct/hooks.h"
 #include "ct/journal.h"
-#include "ct/replica_hooks.h"
 #include "guest/hook.h"
 
 enum { SHUTDOWN_S = 60 };
@@ -35,7 +35,7 @@ static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size
     if (code == ATL_OK && worker.spec->error != NULL)
         code = atl_fail(err, ATL_E_STATE, NULL, "%s", worker.spec->error);
     if (code == ATL_OK && worker.spec->adopts)
-        code = compute_replica_adopt_ct(&worker, err);
+        code = compute_ct_hooks.adopt_replica(&worker, err);
     if (code == ATL_OK)
         code = compute_ct_read_config(&worker, err);
     return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;
@@ -166,11 +166,9 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzreboot", task_reboot},
     {"vzsuspend", task_suspend},
     {"vzresume", task_resume},
-    {"vzremote", compute_ct_task_remote},
     {"vzcreate", compute_ct_task_create},
     {"vzdestroy", compute_ct_task_destroy},
     {"vzresize", compute_ct_task_resize},
-    {"vzmigrate", compute_ct_task_migrate},
     {"vzsnapshot", compute_ct_task_snapshot},
     {"vzdelsnapshot", compute_ct_task_delete_snapshot},
     {"vzrollback", compute_ct_task_roll_back},

@@ -7,7 +7,6 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/crash.h"
 #include "io/wait.h"
-#include "move/move.h"
 #include "pure/volid.h"
 
 enum { SETTLE_TRIES = 120 };
@@ -127,7 +126,8 @@ enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const ch
 {
     const char *record = compute_vm_read_note(worker, "volumes");
     bool all = true;
-    for (const char **volid = compute_move_lines(compute_vm_read_note(worker, "dropped"), &worker->arena);
+    for (const char **volid =
+             compute_guest_split_lines(compute_vm_read_note(worker, "dropped"), &worker->arena);
          *volid != NULL; volid++)
         all = free_unless_named(worker, text, *volid) && all;
     if (new_ones && strstr(record, "\nend\n") != NULL) { /* without a complete record, every volume stays */

@@ -91,4 +91,26 @@ ATL_MUST_CHECK enum atl_code compute_vm_end_mirror(struct compute_vm_task *worke
 /* Cancels the mirrors of all disks. */
 compute_vm_step_fn compute_vm_cancel_mirrors;
 
+/* --- for vm/hooks.h --- */
+
+/* Starts QEMU, paused, from worker->memory. */
+ATL_MUST_CHECK enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker,
+                                                       const struct compute_machine *machine,
+                                                       struct atl_error *err);
+/* Continues a hibernated guest. */
+ATL_MUST_CHECK enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err);
+/* Removes the memory of a hibernation, and its lock. */
+ATL_MUST_CHECK enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct atl_error *err);
+/* Errors: ATL_E_STATE a clone is reading the guest's disks. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker,
+                                                         struct atl_error *err);
+/* Errors: ATL_E_STATE another guest uses the volume or a linked clone of it. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_no_clones(struct compute_vm_task *worker, const char *volid,
+                                                        struct atl_error *err);
+
+/* --- the tasks --- */
+
+atl_task_fn compute_vm_task_snapshot, compute_vm_task_delete_snapshot, compute_vm_task_rollback,
+    compute_vm_task_hibernate, compute_vm_task_clone, compute_vm_task_template, compute_vm_task_move_disk;
+
 #endif

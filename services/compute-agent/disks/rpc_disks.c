@@ -4,9 +4,9 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/volumes.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "disks/rpc.h"
 #include "guest/create.h"
 #include "guest/ha.h"
-#include "vm/rpc_volumes.h"
 
 static bool require(struct compute_vm_start *start, const char *path, const char *privilege)
 {

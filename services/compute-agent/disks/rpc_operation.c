@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/work.msg.h"
+#include "disks/rpc.h"
 #include "io/log.h"
-#include "vm/rpc_volumes.h"
 
 static const char *const types =
     "qmsnapshot,qmdelsnapshot,qmrollback,qmsuspend,qmclone,qmtemplate,qmmove,qmbackup,qmrestore";

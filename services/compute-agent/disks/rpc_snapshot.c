@@ -4,9 +4,9 @@
 #include "atoll/qemu/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "disks/rpc.h"
 #include "pure/volid.h"
 #include "tree/txn.h"
-#include "vm/rpc_volumes.h"
 
 static void rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
@@ -30,15 +30,6 @@ static void rpc_index(struct atl_request *request, const ProtobufCMessage *input
     (void)input;
     (void)user;
     atl_request_reply(request, &compute_snapshots_index(atl_request_arena(request))->base);
-}
-
-Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const char *snapshot,
-                                                bool complete, struct atl_error *err)
-{
-    const struct compute_snapshots snapshots = compute_file_snapshots(file);
-    const struct atl_section *section =
-        snapshot != NULL ? compute_snapshots_require(&snapshots, snapshot, complete, err) : file->sections;
-    return section != NULL ? compute_section_settings(section, file->arena) : NULL;
 }
 
 static Atoll__Qemu__V1__File *load_settings(struct compute_vm_module *qemu, struct atl_request *request,

@@ -15,11 +15,11 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "disks/operation.h"
 #include "guest/crash.h"
+#include "guest/handover.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "move/handover.h"
 #include "task/wait.h"
-#include "vm/replica_hooks.h"
+#include "vm/hooks.h"
 
 struct clone_op {
     struct compute_vm_task *worker; /* its guest is the source */
@@ -57,7 +57,7 @@ static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_erro
         if (code == ATL_OK)
             code = compute_vm_read_config(worker, err);
         if (code == ATL_OK && worker->file.main->state->lock == NULL)
-            code = compute_replica_interrupt(worker, err);
+            code = compute_vm_hooks.interrupt_replica(worker, err);
         const char *lock = code == ATL_OK ? worker->file.main->state->lock : NULL;
         bool busy = code == ATL_E_CONFLICT || compute_guest_lock_is(lock, "clone");
         if (!busy || atl_wait_is_over(&wait))
@@ -265,7 +265,8 @@ static enum atl_code check_replica(struct clone_op *op, const struct compute_dis
     if (disk->role == COMPUTE_DISK_MEDIUM)
         return check_shared(op, disk, err);
     if (disk->role == COMPUTE_DISK_CLOUDINIT ||
-        compute_replica_check_readable(op->worker, op->request->target, disk->volid, &error) == ATL_OK)
+        compute_vm_hooks.check_replica_readable(op->worker, op->request->target, disk->volid, &error) ==
+            ATL_OK)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, "target",
                     "can't clone to node '%s': %s: the storage is not shared with it, and %s",

@@ -2,6 +2,7 @@
 #include "guest/task.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "tree/txn.h"
@@ -99,4 +100,22 @@ void compute_guest_release_lock(struct compute_guest_task *guest)
     struct atl_bus *bus = NULL;
     if (guest->lock.held && atl_task_bus(guest->task, &bus, NULL) == ATL_OK)
         atl_treelock_release_wait(bus, &guest->lock);
+}
+
+const char **compute_guest_split_lines(const char *text, struct atl_arena *arena)
+{
+    size_t count = 0;
+    for (const char *at = text; *at != '\0'; at++)
+        count += *at == '\n';
+    const char **lines = atl_arena_array(arena, const char *, count + 2);
+    count = 0;
+    for (const char *at = text; *at != '\0';) {
+        size_t length = strcspn(at, "\n");
+        if (length > 0)
+            lines[count++] = atl_arena_strndup(arena, at, length);
+        at += length;
+        at += *at == '\n';
+    }
+    lines[count] = NULL;
+    return lines;
 }

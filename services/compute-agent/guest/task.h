@@ -76,4 +76,7 @@ void compute_guest_undo_create(struct compute_guest_task *guest, const char *con
 ATL_MUST_CHECK enum atl_code compute_guest_remove_leftovers(struct compute_guest_task *guest,
                                                             bool may_have_volumes, struct atl_error *err);
 
+/* Lines of a text, in the arena; NULL-terminated. */
+const char **compute_guest_split_lines(const char *text, struct atl_arena *arena);
+
 #endif

@@ -7,7 +7,7 @@
 
 #include "atoll/qemu/v1/migrate.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
-#include "move/handover.h"
+#include "guest/handover.h"
 
 enum { HEADER_SIZE = 4, MESSAGE_MAX = 4 << 20 };
 
@@ -136,24 +136,6 @@ enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const cha
     volumes[count] = NULL;
     *ret_volumes = volumes;
     return ATL_OK;
-}
-
-const char **compute_move_lines(const char *text, struct atl_arena *arena)
-{
-    size_t count = 0;
-    for (const char *at = text; *at != '\0'; at++)
-        count += *at == '\n';
-    const char **lines = atl_arena_array(arena, const char *, count + 2);
-    count = 0;
-    for (const char *at = text; *at != '\0';) {
-        size_t length = strcspn(at, "\n");
-        if (length > 0)
-            lines[count++] = atl_arena_strndup(arena, at, length);
-        at += length;
-        at += *at == '\n';
-    }
-    lines[count] = NULL;
-    return lines;
 }
 
 /* --- host information --- */

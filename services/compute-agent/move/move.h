@@ -8,7 +8,7 @@
 
 #include "atoll/qemu/v1/migrate.pb-c.h"
 #include "core/move/vm.h"
-#include "move/handover.h"
+#include "guest/handover.h"
 #include "stream/stream.h"
 #include "vm/qmp.h"
 
@@ -113,8 +113,6 @@ const char *compute_move_accel(struct compute_vm_task *worker);
 /* Lists the guest's volumes on local storages, NULL-terminated. Errors: the volumes cannot be listed. */
 ATL_MUST_CHECK enum atl_code compute_move_own_volumes(struct compute_vm_task *worker,
                                                       const char ***ret_volumes, struct atl_error *err);
-/* Lines of a text, in the arena; NULL-terminated. */
-const char **compute_move_lines(const char *text, struct atl_arena *arena);
 
 /* Recovery after an interrupted "qmigrate" or "qmreceive" task (`upid` in the specification). */
 compute_move_action_fn compute_move_recover_source, compute_move_recover_target;

@@ -14,6 +14,7 @@
 #include "ct/ct.h"
 #include "guest/ha.h"
 #include "io/log.h"
+#include "move/module.h"
 #include "pure/storage_map.h"
 
 enum { SHUTDOWN_S = 180 };

@@ -7,6 +7,7 @@
 #include "core/move/ct.h"
 #include "core/move/nodes.h"
 #include "ct/ct.h"
+#include "move/module.h"
 #include "tree/cache_text.h"
 
 struct check_op {

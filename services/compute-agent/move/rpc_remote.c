@@ -13,6 +13,7 @@
 #include "guest/cleanup.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "move/module.h"
 #include "move/remote.h"
 #include "pure/storage_map.h"
 #include "task/request.h"

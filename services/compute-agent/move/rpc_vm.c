@@ -15,6 +15,7 @@
 #include "guest/ha.h"
 #include "io/log.h"
 #include "move/affinity.h"
+#include "move/module.h"
 #include "pure/storage_map.h"
 #include "tree/cache_text.h"
 #include "vm/vm.h"

@@ -8,10 +8,12 @@
 
 #include "atoll/lxc/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "ct/hooks.h"
 #include "io/loop.h"
 #include "io/wait.h"
 #include "move/crash.h"
-#include "move/replica_hooks.h"
+#include "move/hooks.h"
+#include "move/module.h"
 #include "move/task_ct.h"
 
 #define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */
@@ -133,7 +135,7 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
     struct atl_arena *arena = &move_op->worker->arena;
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     struct compute_ct_move_target target = {.running = false};
-    enum atl_code code = compute_replica_adopt_ct(move_op->worker, err);
+    enum atl_code code = compute_ct_hooks.adopt_replica(move_op->worker, err);
     move_op->moves = compute_ct_moves(&move_op->worker->doc, &move_op->count);
     for (size_t i = 0; i < move_op->count && code == ATL_OK; i++)
         code = query_volume(move_op, &move_op->moves[i], err);
@@ -141,7 +143,7 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
         return code;
     compute_ct_move_plan(move_op->worker->vmid, move_op->spec->storages, move_op->moves, move_op->count,
                          arena, errors);
-    code = compute_replica_plan_ct_move(move_op, err);
+    code = compute_move_hooks.plan_ct_move(move_op, err);
     if (code == ATL_OK)
         code = survey_target(move_op, &target, err);
     if (code == ATL_OK)
@@ -175,7 +177,7 @@ static enum atl_code hand_over(struct compute_ct_move_op *move_op, struct atl_er
 /* A copy may take the name of a replica that this step deletes, so the rollback must not keep that name. */
 static enum atl_code update_replica(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
-    enum atl_code code = compute_replica_update_for_ct_move(move_op, err);
+    enum atl_code code = compute_move_hooks.update_for_ct_move(move_op, err);
     if (code != ATL_OK || move_op->keep[0] == NULL)
         return code;
     code = compute_ct_move_list_target(move_op, &move_op->keep, err);
@@ -186,7 +188,7 @@ static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct a
 {
     struct compute_ct_task *worker = move_op->worker;
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_LOCKED);
-    enum atl_code code = compute_replica_suspend_runs(&worker->guest, err);
+    enum atl_code code = compute_move_hooks.suspend_runs(&worker->guest, err);
     if (code == ATL_OK && move_op->was_running) {
         atl_task_log(worker->task, "shutdown CT %" PRIu32, worker->vmid);
         code = compute_ct_halt_guest(worker, true, err);
@@ -284,7 +286,7 @@ static void finish_migration(struct compute_ct_move_op *move_op)
         start_on_target(move_op);
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_STARTED_ON_TARGET);
     free_source_volumes(move_op);
-    compute_replica_finish_ct_move(move_op);
+    compute_move_hooks.finish_ct_move(move_op);
     worker->driver->clean(&worker->host, worker->vmid);
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_FREED);
 }

@@ -5,7 +5,7 @@
 #include "atoll/replication/v1/replica.pb-c.h"
 #include "core/move/ct.h"
 #include "ct/task.h"
-#include "move/handover.h"
+#include "guest/handover.h"
 
 struct compute_ct_move_op {
     struct compute_ct_task *worker;

@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "ct/task.h"
 #include "move/crash.h"
+#include "move/module.h"
 #include "move/remote.h"
 #include "move/task_vm_source.h"
 #include "pure/storage_map.h"

@@ -1,6 +1,6 @@
 /* Moving a guest to another cluster: the worker on the target. */
 #include "atoll/storage/v1/volume.msg.h"
-#include "guest/incoming.h"
+#include "move/module.h"
 #include "move/remote.h"
 
 static enum atl_code receive_volume(struct compute_guest_task *task, struct compute_remote_guest *guest,

@@ -8,11 +8,11 @@
 #include "guest/task_volumes.h"
 #include "io/wait.h"
 #include "move/move.h"
-#include "move/replica_hooks.h"
+#include "vm/hooks.h"
 
 static void free_noted(struct compute_vm_task *worker, const char *name)
 {
-    const char **volumes = compute_move_lines(
+    const char **volumes = compute_guest_split_lines(
         atl_task_read_note(worker->task, worker->spec->upid, name, &worker->arena), &worker->arena);
     for (size_t i = 0; volumes[i] != NULL; i++)
         compute_guest_free_volumes(&worker->guest, &volumes[i], 1);
@@ -44,13 +44,13 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
 /* Cancels the receive jobs and removes the volumes that the migration created here. */
 static enum atl_code free_received_volumes(struct compute_vm_task *worker, struct atl_error *err)
 {
-    const char **jobs = compute_move_lines(
+    const char **jobs = compute_guest_split_lines(
         atl_task_read_note(worker->task, worker->spec->upid, "jobs", &worker->arena), &worker->arena);
     for (size_t i = 0; jobs[i] != NULL; i++)
         compute_guest_cancel_copy(&worker->guest, jobs[i]);
     const char **volumes = NULL;
     const char *noted = atl_task_read_note(worker->task, worker->spec->upid, "keep", &worker->arena);
-    const char **keep = compute_move_lines(noted, &worker->arena);
+    const char **keep = compute_guest_split_lines(noted, &worker->arena);
     if (noted[0] == '\0')
         return ATL_OK;
     enum atl_code code = compute_move_own_volumes(worker, &volumes, err);
@@ -84,7 +84,7 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     if (code == ATL_OK && state == COMPUTE_PAUSED)
         code = compute_qmp_resume_and_announce(worker, err);
     struct atl_error error = {0};
-    if (code == ATL_OK && compute_replica_adopt(worker, true, &error) != ATL_OK)
+    if (code == ATL_OK && compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
     return code;
 }

@@ -6,7 +6,8 @@
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/vm/disks.h"
 #include "move/crash.h"
-#include "move/replica_hooks.h"
+#include "move/hooks.h"
+#include "move/module.h"
 #include "move/task_vm_source.h"
 
 static const atl_ns answer_within = 120 * ATL_SECOND;
@@ -123,7 +124,7 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
     input->volumes = compute_move_volumes(&worker->file, &worker->arena, &input->volume_count);
     code = query_volumes(source, err);
     if (code == ATL_OK)
-        code = compute_replica_plan_move(source, err);
+        code = compute_move_hooks.plan_move(source, err);
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
     if (code == ATL_OK)
         compute_move_plan(input, &worker->arena, errors);
@@ -315,7 +316,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     Atoll__Qemu__V1__Prepare *prepare = pb_qemu_prepare_new(&worker->arena);
     ATL_FREE_AT_EXIT char *xml = NULL;
-    enum atl_code code = compute_replica_prepare_move(source, err);
+    enum atl_code code = compute_move_hooks.prepare_move(source, err);
     if (code != ATL_OK)
         return code;
     source->prepare = message.prepare = prepare;
@@ -379,7 +380,7 @@ static void clean_up_source(struct compute_move_source *source)
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
             compute_guest_free_volumes(&worker->guest, &source->input.volumes[i].volid, 1);
-    compute_replica_finish_move(source);
+    compute_move_hooks.finish_move(source);
     compute_vm_remove_run_dir(worker);
 }
 

@@ -9,13 +9,15 @@
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/handover.h"
 #include "move/crash.h"
-#include "move/handover.h"
+#include "move/hooks.h"
+#include "move/module.h"
 #include "move/move.h"
 #include "move/remote.h"
-#include "move/replica_hooks.h"
 #include "move/tunnel.h"
 #include "task/wait.h"
+#include "vm/hooks.h"
 
 struct target {
     struct compute_vm_task worker;
@@ -444,7 +446,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     if (code == ATL_OK)
         code = compute_move_jobs_done(worker, &target->jobs, err);
     if (code == ATL_OK && running)
-        compute_replica_track_arrival(worker, target->prepare);
+        compute_move_hooks.track_arrival(worker, target->prepare);
     if (code == ATL_OK && target->takes_bitmaps)
         compute_move_accept_bitmaps(worker, target->prepare);
     if (code == ATL_OK) {
@@ -462,7 +464,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
     struct atl_error error = {0};
-    if (compute_replica_adopt(worker, true, &error) != ATL_OK)
+    if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
     return code;
 }

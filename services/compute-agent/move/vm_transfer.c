@@ -6,7 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "move/crash.h"
-#include "move/replica_hooks.h"
+#include "move/hooks.h"
 #include "move/task_vm_source.h"
 #include "task/wait.h"
 
@@ -132,7 +132,7 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
     atl_ns logged_at = atl_clock_monotonic();
     enum atl_code code = open_tunnel(source, "nbd", &source->nbd, socket, err);
     if (code == ATL_OK)
-        code = compute_replica_start_mirrors(source, socket, err);
+        code = compute_move_hooks.start_mirrors(source, socket, err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
             source->input.volumes[i].generation == NULL)

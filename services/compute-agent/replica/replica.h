@@ -6,10 +6,9 @@
 #define COMPUTE_REPLICA_REPLICA_H
 
 #include "core/replica/plan.h"
-#include "ct/replica_hooks.h"
 #include "io/block_digest.h"
-#include "move/replica_hooks.h"
 #include "pure/replica_record.h"
+#include "replica/hooks.h"
 #include "replica/image.h"
 
 struct compute_module;

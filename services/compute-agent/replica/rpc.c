@@ -8,13 +8,16 @@
 #include "atoll/replication/v1/replication.msg.h"
 #include "core/move/nodes.h"
 #include "ct/ct.h"
+#include "ct/hooks.h"
 #include "guest/guest.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "move/hooks.h"
 #include "replica/replica.h"
 #include "task/spool.h"
 #include "task/unlisted.h"
 #include "tree/cache_text.h"
+#include "vm/hooks.h"
 #include "vm/vm.h"
 
 enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10, ADOPT_RETRY_S = 10 };
@@ -323,7 +326,26 @@ static const struct atl_task_type tasks[] = {{"replicate", compute_replica_task_
                                              {"qmrecover", compute_replica_task_recover},
                                              {"vzrecover", compute_replica_task_recover}};
 
+static void attach_module(void)
+{
+    compute_vm_hooks.interrupt_replica = compute_replica_interrupt;
+    compute_vm_hooks.adopt_replica = compute_replica_adopt;
+    compute_vm_hooks.check_replica_readable = compute_replica_check_readable;
+    compute_ct_hooks.interrupt_replica = compute_replica_interrupt_ct;
+    compute_ct_hooks.adopt_replica = compute_replica_adopt_ct;
+    compute_move_hooks.suspend_runs = compute_replica_suspend_runs;
+    compute_move_hooks.plan_ct_move = compute_replica_plan_ct_move;
+    compute_move_hooks.update_for_ct_move = compute_replica_update_for_ct_move;
+    compute_move_hooks.finish_ct_move = compute_replica_finish_ct_move;
+    compute_move_hooks.plan_move = compute_replica_plan_move;
+    compute_move_hooks.prepare_move = compute_replica_prepare_move;
+    compute_move_hooks.start_mirrors = compute_replica_start_mirrors;
+    compute_move_hooks.finish_move = compute_replica_finish_move;
+    compute_move_hooks.track_arrival = compute_replica_track_arrival;
+}
+
 const struct compute_module compute_replica_module = {.name = "replica",
+                                                      .attach = attach_module,
                                                       .open = module_open,
                                                       .close = module_close,
                                                       .tasks = tasks,

@@ -14,7 +14,7 @@
 #include "guest/index.h"
 #include "io/log.h"
 #include "pure/codec.h"
-#include "vm/rpc_volumes.h"
+#include "vm/hooks.h"
 
 /* --- shared --- */
 
@@ -327,7 +327,7 @@ static void begin_suspend(struct atl_request *request, const ProtobufCMessage *i
 {
     const Atoll__Qemu__V1__SuspendRequest *in = (const Atoll__Qemu__V1__SuspendRequest *)input;
     if (in->todisk) {
-        compute_vm_hibernate(request, input, user);
+        compute_vm_hooks.hibernate(request, input, user);
         return;
     }
     run_command(user, request,
@@ -378,35 +378,6 @@ static void handle_resume(struct atl_request *request, const ProtobufCMessage *i
                              begin_resume);
 }
 
-static const struct atl_handler handlers[] = {
-    {"List", compute_vm_list},
-    {"Create", compute_vm_create},
-    {"Delete", compute_vm_delete},
-    {"GetConfig", compute_vm_get_config},
-    {"UpdateConfig", compute_vm_update},
-    {"UpdateConfigTask", compute_vm_update_task},
-    {"GetPending", compute_vm_get_pending},
-    {"GetStatus", compute_vm_get_status},
-    {"Start", handle_start},
-    {"Stop", handle_stop},
-    {"Shutdown", handle_shutdown},
-    {"Reboot", handle_reboot},
-    {"Reset", handle_reset},
-    {"Suspend", handle_suspend},
-    {"Resume", handle_resume},
-    {"Resize", compute_vm_resize},
-    {"Migrate", compute_vm_migrate},
-    {"MigratePrecondition", compute_vm_migrate_precondition},
-    {"Agent", compute_vm_agent},
-    {"AgentPing", compute_vm_agent},
-    {"AgentNetworkGetInterfaces", compute_vm_agent},
-    {"AgentExec", compute_vm_agent_exec},
-    {"AgentExecStatus", compute_vm_agent_exec_status},
-    {"AgentGetOsinfo", compute_vm_agent},
-    {"AgentShutdown", compute_vm_agent},
-    {"Monitor", compute_vm_monitor},
-};
-
 static const struct atl_handler indexes[] = {
     {"Index", compute_guest_rpc_index},
     {"StatusIndex", compute_guest_rpc_index},
@@ -415,8 +386,34 @@ static const struct atl_handler indexes[] = {
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {
-    compute_vm_snapshots_serve(qemu);
-    compute_vm_disks_serve(qemu);
+    const struct atl_handler handlers[] = {
+        {"List", compute_vm_list},
+        {"Create", compute_vm_create},
+        {"Delete", compute_vm_delete},
+        {"GetConfig", compute_vm_get_config},
+        {"UpdateConfig", compute_vm_update},
+        {"UpdateConfigTask", compute_vm_update_task},
+        {"GetPending", compute_vm_get_pending},
+        {"GetStatus", compute_vm_get_status},
+        {"Start", handle_start},
+        {"Stop", handle_stop},
+        {"Shutdown", handle_shutdown},
+        {"Reboot", handle_reboot},
+        {"Reset", handle_reset},
+        {"Suspend", handle_suspend},
+        {"Resume", handle_resume},
+        {"Resize", compute_vm_resize},
+        {"Migrate", compute_vm_hooks.migrate},
+        {"MigratePrecondition", compute_vm_hooks.migrate_precondition},
+        {"Agent", compute_vm_agent},
+        {"AgentPing", compute_vm_agent},
+        {"AgentNetworkGetInterfaces", compute_vm_agent},
+        {"AgentExec", compute_vm_agent_exec},
+        {"AgentExecStatus", compute_vm_agent_exec_status},
+        {"AgentGetOsinfo", compute_vm_agent},
+        {"AgentShutdown", compute_vm_agent},
+        {"Monitor", compute_vm_monitor},
+    };
     atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Qemu, handlers, ATL_COUNT(handlers), qemu);
     compute_vm_agent_serve(qemu);
     compute_vm_cloudinit_serve(qemu);

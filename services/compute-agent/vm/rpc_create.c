@@ -17,7 +17,7 @@
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "pure/codec.h"
-#include "vm/restore.h"
+#include "vm/hooks.h"
 #include "vm/vm.h"
 
 enum { CALLS_MAX = 64 };
@@ -244,7 +244,7 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
     create_op->request = request;
     create_op->in = (const Atoll__Qemu__V1__CreateRequest *)input;
     if (create_op->in->archive != NULL) {
-        compute_vm_restore(user, request, create_op->in);
+        compute_vm_hooks.restore(user, request, create_op->in);
         return;
     }
     create_op->errors = atl_arena_new(arena, struct atl_errors);

@@ -4,13 +4,14 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 #include "core/vm/update.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
-#include "vm/rpc_volumes.h"
+#include "vm/vm.h"
 
 enum { SHARES_DEFAULT = 1000 };
 

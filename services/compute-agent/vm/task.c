@@ -2,7 +2,7 @@
 #include "vm/task.h"
 
 #include "atoll/qemu/v1/work.atl.h"
-#include "vm/replica_hooks.h"
+#include "vm/hooks.h"
 
 enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struct atl_task *task,
                                            const uint8_t *spec, size_t size, struct atl_error *err)
@@ -63,13 +63,13 @@ enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_e
     if (code != ATL_OK)
         return code;
     if (worker->spec->has_skiplock && worker->spec->skiplock)
-        return compute_replica_interrupt(worker, err);
+        return compute_vm_hooks.interrupt_replica(worker, err);
     const char *lock = worker->file.main->state->lock;
     if (worker->passes_lock == NULL || !compute_guest_lock_is(lock, worker->passes_lock))
         code = compute_guest_check_unlocked(&compute_vm_kind, lock, err);
     if (code == ATL_OK)
-        code = compute_vm_check_no_readers(worker, err);
-    return code == ATL_OK ? compute_replica_interrupt(worker, err) : code;
+        code = compute_vm_hooks.check_no_readers(worker, err);
+    return code == ATL_OK ? compute_vm_hooks.interrupt_replica(worker, err) : code;
 }
 
 /* The tree lock of a killed worker would otherwise block the guest until it expires. */

@@ -51,25 +51,6 @@ ATL_MUST_CHECK enum atl_code compute_vm_read_config(struct compute_vm_task *work
 /* Writes worker->file. Errors: see compute_guest_write_file(). */
 ATL_MUST_CHECK enum atl_code compute_vm_write_config(struct compute_vm_task *worker, struct atl_error *err);
 
-/* --- saved memory and clones (in disks/) --- */
-
-/* Starts QEMU, paused, from worker->memory. */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker,
-                                                       const struct compute_machine *machine,
-                                                       struct atl_error *err);
-/* Continues a hibernated guest. */
-ATL_MUST_CHECK enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err);
-/* Removes the memory of a hibernation, and its lock. */
-ATL_MUST_CHECK enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct atl_error *err);
-/* Errors: ATL_E_STATE a clone is reading the guest's disks. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker,
-                                                         struct atl_error *err);
-/* Errors: ATL_E_STATE another guest uses the volume or a linked clone of it. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_no_clones(struct compute_vm_task *worker, const char *volid,
-                                                        struct atl_error *err);
-atl_task_fn compute_vm_task_snapshot, compute_vm_task_delete_snapshot, compute_vm_task_rollback,
-    compute_vm_task_hibernate, compute_vm_task_clone, compute_vm_task_template, compute_vm_task_move_disk;
-
 /* --- volumes --- */
 
 /* Volumes that a task created and removes if it fails. */
@@ -169,6 +150,5 @@ atl_task_fn compute_vm_task_start, compute_vm_task_stop, compute_vm_task_shutdow
     compute_vm_task_reset, compute_vm_task_suspend, compute_vm_task_resume;
 atl_task_fn compute_vm_task_stopped; /* after a guest has stopped by itself */
 atl_task_fn compute_vm_task_create, compute_vm_task_config, compute_vm_task_destroy, compute_vm_task_resize;
-atl_task_fn compute_vm_task_migrate, compute_vm_task_receive, compute_vm_task_remote; /* in move/ */
 
 #endif

@@ -6,12 +6,12 @@
 
 #include "core/vm/disks.h"
 #include "guest/ha.h"
-#include "guest/incoming.h"
 #include "guest/purge.h"
 #include "guest/task_volumes.h"
 #include "io/process.h"
 #include "io/random.h"
 #include "pure/buf.h"
+#include "vm/hooks.h"
 #include "vm/task.h"
 
 /* --- create --- */
@@ -78,9 +78,9 @@ enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec,
     if (code != ATL_OK)
         return code;
     if (worker.spec->incoming != NULL && worker.spec->incoming->online)
-        return compute_vm_task_receive(task, spec, size, err);
+        return compute_vm_hooks.receive_live(task, spec, size, err);
     if (worker.spec->incoming != NULL)
-        return compute_guest_receive(&worker.guest, worker.spec->incoming, err);
+        return compute_vm_hooks.receive(&worker.guest, worker.spec->incoming, err);
     code = build_guest(&worker, &created, err);
     if (code != ATL_OK) {
         if (!created.in_use)
@@ -111,7 +111,8 @@ static enum atl_code check_bases(struct compute_vm_task *worker, struct atl_erro
     enum atl_code code = ATL_OK;
     for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid);
          code == ATL_OK && *volid != NULL; volid++)
-        code = compute_volume_is_base(*volid) ? compute_vm_check_no_clones(worker, *volid, err) : ATL_OK;
+        code =
+            compute_volume_is_base(*volid) ? compute_vm_hooks.check_no_clones(worker, *volid, err) : ATL_OK;
     return code;
 }
 

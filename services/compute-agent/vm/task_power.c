@@ -8,7 +8,7 @@
 #include "io/fs.h"
 #include "task/wait.h"
 #include "tree/txn.h"
-#include "vm/replica_hooks.h"
+#include "vm/hooks.h"
 #include "vm/task.h"
 #include "vm/task_timeout.h"
 
@@ -27,7 +27,7 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     if (worker->memory != NULL) /* the saved guest has the old devices */
         return ATL_OK;
     if (worker->file.main->state->vmstate != NULL) { /* a hibernated guest was unlocked */
-        enum atl_code discarded = compute_vm_discard_memory(worker, err);
+        enum atl_code discarded = compute_vm_hooks.discard_memory(worker, err);
         if (discarded != ATL_OK)
             return discarded;
     }
@@ -113,7 +113,7 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     enum atl_code code = compute_vm_prepare_devices(worker, machine, err);
     if (code == ATL_OK && worker->memory != NULL)
-        code = compute_vm_restore_memory(worker, machine, err);
+        code = compute_vm_hooks.restore_memory(worker, machine, err);
     else if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
                                      worker->starts_paused || (config->has_freeze && config->freeze), err);
@@ -151,7 +151,7 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
         return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
     enum atl_code code = check_base_volumes(worker, err);
     if (code == ATL_OK)
-        code = compute_replica_adopt(worker, false, err);
+        code = compute_vm_hooks.adopt_replica(worker, false, err);
     if (code == ATL_OK)
         code = apply_pending(worker, err);
     if (code != ATL_OK)
@@ -269,7 +269,7 @@ static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_ta
     if (code == ATL_OK)
         code = compute_vm_lock_guest(worker, err);
     if (code == ATL_OK && may_wake && compute_guest_lock_is(worker->file.main->state->lock, "suspended"))
-        return compute_vm_wake(worker, err);
+        return compute_vm_hooks.wake(worker, err);
     if (code == ATL_OK)
         code = choose_action(worker, command, ret_do, err);
     return code;

@@ -16,8 +16,10 @@
 #include "node/push.h"
 #include "vm/exits.h"
 #include "vm/hardware/hardware.h"
-#include "vm/rpc_volumes.h"
+#include "vm/hooks.h"
 #include "vm/task.h"
+
+struct compute_vm_hooks compute_vm_hooks;
 
 const struct compute_vm_guest *compute_vm_guest_find(const struct compute_vm_module *qemu, uint32_t vmid)
 {
@@ -49,6 +51,15 @@ enum atl_code compute_vm_load_config(const struct compute_vm_module *qemu, uint3
     if (ret_text != NULL)
         *ret_text = text;
     return compute_file_read(text->bytes, text->size, arena, ret_file, err);
+}
+
+Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const char *snapshot,
+                                                bool complete, struct atl_error *err)
+{
+    const struct compute_snapshots snapshots = compute_file_snapshots(file);
+    const struct atl_section *section =
+        snapshot != NULL ? compute_snapshots_require(&snapshots, snapshot, complete, err) : file->sections;
+    return section != NULL ? compute_section_settings(section, file->arena) : NULL;
 }
 
 /* --- samples --- */
@@ -339,7 +350,7 @@ static size_t boot_guests(void *self, struct compute_boot_guest *guests, size_t 
     struct compute_vm_module *qemu = self;
     struct boot_walk walk = {.qemu = qemu, .guests = guests, .capacity = capacity};
     char prefix[COMPUTE_GUEST_PATH_MAX];
-    *ret_known = qemu->known && qemu->accel != NULL && compute_vm_move_is_idle(qemu);
+    *ret_known = qemu->known && qemu->accel != NULL && compute_vm_hooks.moves_are_idle(qemu);
     if (!*ret_known)
         return 0;
     compute_guest_folder(&compute_vm_kind, qemu->compute->options.node, prefix);
@@ -385,8 +396,8 @@ static void sweep_once(struct compute_vm_module *qemu)
         return;
     qemu->swept = true;
     compute_cleanup_start(qemu->cleanup);
-    compute_vm_move_sweep(qemu);
-    compute_vm_operation_sweep(qemu);
+    compute_vm_hooks.sweep_moves(qemu);
+    compute_vm_hooks.sweep_operations(qemu);
 }
 
 static void on_batch(void *user)
@@ -431,8 +442,6 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     qemu->unplugs = compute_vm_unplugs_open(qemu, prefix);
     qemu->hardware = compute_hardware_open(compute, qemu->hypervisor);
     compute_vm_rpc_serve(qemu);
-    compute_vm_remote_serve(qemu);
-    compute_vm_migration_serve(qemu);
     return ATL_OK;
 }
 
@@ -447,7 +456,6 @@ static void module_close(void *self)
     compute_hardware_close(&qemu->hardware);
     compute_vm_waits_free(qemu);
     compute_vm_exits_free(qemu);
-    compute_vm_receives_free(qemu);
     compute_cleanup_close(&qemu->cleanup);
     compute_guest_info_close(&qemu->infos);
     free(qemu->vms);
@@ -465,22 +473,15 @@ static void task_changed(void *self, const struct atl_task_info *info)
                 info->parts.id, info->upid);
     compute_vm_wait_ended(qemu, info);
     compute_cleanup_task_ended(qemu->cleanup, info);
-    compute_vm_move_ended(qemu, info);
-    compute_vm_operation_ended(qemu, info);
 }
 
 static const struct atl_task_type task_types[] = {
-    {"qmstopped", compute_vm_task_stopped},   {"qmstart", compute_vm_task_start},
-    {"qmstop", compute_vm_task_stop},         {"qmshutdown", compute_vm_task_shutdown},
-    {"qmreboot", compute_vm_task_reboot},     {"qmreset", compute_vm_task_reset},
-    {"qmpause", compute_vm_task_suspend},     {"qmresume", compute_vm_task_resume},
-    {"qmcreate", compute_vm_task_create},     {"qmconfig", compute_vm_task_config},
-    {"qmdestroy", compute_vm_task_destroy},   {"resize", compute_vm_task_resize},
-    {"qmigrate", compute_vm_task_migrate},    {"qmreceive", compute_vm_task_receive},
-    {"qmsnapshot", compute_vm_task_snapshot}, {"qmdelsnapshot", compute_vm_task_delete_snapshot},
-    {"qmrollback", compute_vm_task_rollback}, {"qmsuspend", compute_vm_task_hibernate},
-    {"qmclone", compute_vm_task_clone},       {"qmtemplate", compute_vm_task_template},
-    {"qmmove", compute_vm_task_move_disk},    {"qmremote", compute_vm_task_remote},
+    {"qmstopped", compute_vm_task_stopped}, {"qmstart", compute_vm_task_start},
+    {"qmstop", compute_vm_task_stop},       {"qmshutdown", compute_vm_task_shutdown},
+    {"qmreboot", compute_vm_task_reboot},   {"qmreset", compute_vm_task_reset},
+    {"qmpause", compute_vm_task_suspend},   {"qmresume", compute_vm_task_resume},
+    {"qmcreate", compute_vm_task_create},   {"qmconfig", compute_vm_task_config},
+    {"qmdestroy", compute_vm_task_destroy}, {"resize", compute_vm_task_resize},
 };
 
 const struct compute_module compute_vm_module = {

@@ -60,6 +60,11 @@ ATL_MUST_CHECK enum atl_code compute_vm_load_config(const struct compute_vm_modu
                                                     struct atl_arena *arena, struct compute_file *ret_file,
                                                     const struct atl_file **ret_text, struct atl_error *err);
 
+/* Returns the settings of a snapshot, or the current ones for NULL. Errors: see compute_snapshots_require().
+ */
+Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const char *snapshot,
+                                                bool complete, struct atl_error *err);
+
 /* --- methods --- */
 
 /* Returns a task specification with the fields that all tasks need. request may be NULL. */
@@ -153,22 +158,6 @@ atl_handler_fn compute_vm_pull;
 void compute_vm_rpc_serve(struct compute_vm_module *qemu);
 void compute_vm_agent_serve(struct compute_vm_module *qemu);
 void compute_vm_cloudinit_serve(struct compute_vm_module *qemu);
-
-/* --- migration --- */
-
-atl_handler_fn compute_vm_migrate, compute_vm_migrate_precondition;
-void compute_vm_migration_serve(struct compute_vm_module *qemu);
-void compute_vm_remote_serve(struct compute_vm_module *qemu);
-void compute_vm_receives_free(struct compute_vm_module *qemu);
-/*
- * Handles the end of a task: fails a Receive request that waits for it, and starts a recovery task if a
- * migration worker was killed.
- */
-void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
-/* Starts recovery for migrations that were interrupted while the agent was down. Called once. */
-void compute_vm_move_sweep(struct compute_vm_module *qemu);
-/* True if the sweep has run and no outgoing migration or its recovery is active. */
-bool compute_vm_move_is_idle(const struct compute_vm_module *qemu);
 
 /* --- accelerator --- */
 

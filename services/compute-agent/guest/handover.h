@@ -4,8 +4,8 @@
  * worker that does not know the outcome reads the tree and rewrites the source file, so that a delayed
  * handover can no longer commit.
  */
-#ifndef COMPUTE_MOVE_HANDOVER_H
-#define COMPUTE_MOVE_HANDOVER_H
+#ifndef COMPUTE_GUEST_HANDOVER_H
+#define COMPUTE_GUEST_HANDOVER_H
 
 #include "core/guest/guest.h"
 #include "pure/buf.h"

@@ -1,19 +1,16 @@
 /* The methods for snapshots, hibernation, clones, templates and disk moves, and the recovery of their tasks.
  */
-#ifndef COMPUTE_VM_RPC_VOLUMES_H
-#define COMPUTE_VM_RPC_VOLUMES_H
+#ifndef COMPUTE_DISKS_RPC_H
+#define COMPUTE_DISKS_RPC_H
 
 #include "core/vm/disks.h"
 #include "vm/vm.h"
 
+extern const struct compute_module compute_disks_module;
+
 void compute_vm_snapshots_serve(struct compute_vm_module *qemu);
 void compute_vm_disks_serve(struct compute_vm_module *qemu);
 atl_handler_fn compute_vm_hibernate;
-
-/* Returns the settings of a snapshot, or the current ones for NULL. Errors: see compute_snapshots_require().
- */
-Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const char *snapshot,
-                                                bool complete, struct atl_error *err);
 
 /* A request that starts an operation (disks/operation.h). The handler sets the first four fields. */
 struct compute_vm_start {

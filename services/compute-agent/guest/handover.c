@@ -1,5 +1,5 @@
 /* The handover transaction, and finding the owner node after a failure. */
-#include "move/handover.h"
+#include "guest/handover.h"
 
 #include "atoll/store/v1/store.msg.h"
 #include "core/move/move_owner.h"

@@ -1,0 +1,36 @@
+/*
+ * The calls from containers into the subjects above them. Each subject sets its members in its module's
+ * attach(), before the agent or a worker starts.
+ */
+#ifndef COMPUTE_CT_HOOKS_H
+#define COMPUTE_CT_HOOKS_H
+
+#include "ct/ct.h"
+#include "ct/journal.h"
+
+typedef enum atl_code compute_ct_worker_fn(struct compute_ct_task *worker, struct atl_error *err);
+
+struct compute_ct_hooks {
+    /* --- move/; see move/module.h --- */
+    enum atl_code (*receive)(struct compute_guest_task *task,
+                             const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err);
+    atl_handler_fn *migrate;
+    atl_handler_fn *migrate_precondition;
+    void (*move_changed)(struct compute_ct_module *module, const struct atl_task_info *info, uint32_t vmid);
+    void (*sweep_move)(struct compute_ct_module *module, uint32_t vmid);
+    void (*sweep_other_moves)(struct compute_ct_module *module);
+
+    /* --- replica/; see replica/hooks.h --- */
+    compute_ct_worker_fn *interrupt_replica;
+    compute_ct_worker_fn *adopt_replica;
+
+    /* --- backup/; see backup/ct_backup.h --- */
+    void (*start_restore)(struct compute_ct_module *module, struct atl_request *request,
+                          const Atoll__Lxc__V1__CreateRequest *create);
+    compute_ct_worker_fn *restore_new;
+    const struct compute_ct_step *backup_steps; /* more steps of the journal; the last has no name */
+};
+
+extern struct compute_ct_hooks compute_ct_hooks;
+
+#endif

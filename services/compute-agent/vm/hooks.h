@@ -1,0 +1,45 @@
+/*
+ * The calls from VMs into the subjects above them. Each subject sets its members in its module's attach(),
+ * before the agent or a worker starts.
+ */
+#ifndef COMPUTE_VM_HOOKS_H
+#define COMPUTE_VM_HOOKS_H
+
+#include "vm/task.h"
+#include "vm/vm.h"
+
+struct compute_vm_hooks {
+    /* --- disks/; see disks/operation.h and disks/rpc.h --- */
+    enum atl_code (*restore_memory)(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                    struct atl_error *err);
+    enum atl_code (*wake)(struct compute_vm_task *worker, struct atl_error *err);
+    enum atl_code (*discard_memory)(struct compute_vm_task *worker, struct atl_error *err);
+    enum atl_code (*check_no_readers)(struct compute_vm_task *worker, struct atl_error *err);
+    enum atl_code (*check_no_clones)(struct compute_vm_task *worker, const char *volid,
+                                     struct atl_error *err);
+    atl_handler_fn *hibernate;
+    void (*sweep_operations)(struct compute_vm_module *qemu);
+
+    /* --- move/; see move/module.h --- */
+    enum atl_code (*receive)(struct compute_guest_task *task,
+                             const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err);
+    atl_task_fn *receive_live;
+    atl_handler_fn *migrate;
+    atl_handler_fn *migrate_precondition;
+    void (*sweep_moves)(struct compute_vm_module *qemu);
+    bool (*moves_are_idle)(const struct compute_vm_module *qemu);
+
+    /* --- replica/; see replica/hooks.h --- */
+    enum atl_code (*interrupt_replica)(struct compute_vm_task *worker, struct atl_error *err);
+    enum atl_code (*adopt_replica)(struct compute_vm_task *worker, bool migrated, struct atl_error *err);
+    enum atl_code (*check_replica_readable)(struct compute_vm_task *worker, const char *node,
+                                            const char *volid, struct atl_error *err);
+
+    /* --- backup/; see backup/vm_backup.h --- */
+    void (*restore)(struct compute_vm_module *qemu, struct atl_request *request,
+                    const Atoll__Qemu__V1__CreateRequest *in);
+};
+
+extern struct compute_vm_hooks compute_vm_hooks;
+
+#endif
