@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -18,7 +17,9 @@
 #include "disks/operation.h"
 #include "guest/crash.h"
 #include "io/fs.h"
-#include "move/move.h"
+#include "io/thread.h"
+#include "task/wait.h"
+#include "vm/qmp.h"
 
 enum { PIPE_BYTES = 1 << 20 };
 static const atl_ns poll_period = 10 * ATL_MS;
@@ -49,10 +50,10 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
     uint64_t memory_bytes = compute_memory_mib(worker->file.main->config) << 20;
     bool paused = false;
     for (;;) {
-        struct compute_move_state state;
+        struct compute_qmp_migration state;
         enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
         if (code == ATL_OK)
-            code = compute_move_state(worker, &state, err);
+            code = compute_qmp_read_migration(worker, &state, err);
         if (code != ATL_OK || strcmp(state.status, "completed") == 0)
             return code;
         if (strcmp(state.status, "failed") == 0 || strcmp(state.status, "cancelled") == 0)
@@ -64,21 +65,24 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
             atl_task_log(worker->task, "the guest changes its memory too fast; pausing it");
             paused = worker->driver->suspend(worker->hypervisor, worker->spec->vmid, NULL) == ATL_OK;
         }
-        compute_vm_sleep(worker, poll_period);
+        atl_task_pause(worker->task, poll_period);
     }
 }
 
 static enum atl_code migrate_into(struct compute_vm_task *worker, int *fd, struct atl_error *err)
 {
-    enum atl_code code = compute_move_capability(worker, "pause-before-switchover", false, err);
+    enum atl_code code = compute_qmp_set_capability(worker, "pause-before-switchover", false, err);
     if (code == ATL_OK)
-        code = compute_move_command(worker, "migrate-set-parameters",
-                                    "{\"max-bandwidth\":8589934592,\"downtime-limit\":100}", err);
+        code =
+            compute_qmp_run(worker, "migrate-set-parameters",
+                            COMPUTE_JSON({"max-bandwidth", .json = json_object_new_int64(INT64_C(8) << 30)},
+                                         {"downtime-limit", .json = json_object_new_int64(100)}),
+                            err);
     if (code == ATL_OK)
-        code = worker->driver->volumes->pass_fd(worker->hypervisor, worker->spec->vmid, *fd, err);
+        code = compute_qmp_pass_fd(worker, "getfd", COMPUTE_JSON({"fdname", .text = "memory"}), *fd, err);
     (void)close(ATL_STEAL_FD(*fd));
     if (code == ATL_OK)
-        code = compute_move_command(worker, "migrate", "{\"uri\":\"fd:memory\"}", err);
+        code = compute_qmp_run(worker, "migrate", COMPUTE_JSON({"uri", .text = "fd:memory"}), err);
     compute_crash_at_step(worker->task, "vm-memory-sending");
     return code == ATL_OK ? wait_for_migration(worker, err) : code;
 }
@@ -92,11 +96,11 @@ static enum atl_code write_stream(struct compute_vm_task *worker, int volume, st
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     struct pump *pump = atl_new0(struct pump);
     *pump = (struct pump){.from = ends[0], .to = volume};
-    int error = pthread_create(&pump->thread, NULL, run_pump, pump);
+    int error = atl_thread_start(&pump->thread, run_pump, pump);
     atl_assert(error == 0);
     enum atl_code code = migrate_into(worker, &ends[1], err);
-    if (code != ATL_OK && compute_move_cancel(worker, NULL) == ATL_OK &&
-        compute_move_command(worker, "closefd", "{\"fdname\":\"memory\"}", NULL) == ATL_OK)
+    if (code != ATL_OK && compute_qmp_cancel_migration(worker, NULL) == ATL_OK &&
+        compute_qmp_run(worker, "closefd", COMPUTE_JSON({"fdname", .text = "memory"}), NULL) == ATL_OK)
         atl_task_log(worker->task, "QEMU has not started to save the memory");
     const struct timespec until = {.tv_sec = time(NULL) + (code == ATL_OK ? DRAIN_S : CANCEL_S)};
     if (pthread_timedjoin_np(pump->thread, NULL, &until) != 0) /* the thread ends with the worker */
@@ -171,7 +175,8 @@ enum atl_code compute_vm_sync_memory(struct compute_vm_task *worker, const char 
 }
 
 /* libvirt runs the XML as root, and a user can attach the volume to a guest. Hence the digest. */
-enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, struct atl_error *err)
+enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                        struct atl_error *err)
 {
     const Atoll__Qemu__V1__File *saved = worker->memory;
     char *xml = atl_arena_alloc(&worker->arena, COMPUTE_MEMORY_HEADER_MAX + 1);
@@ -190,7 +195,8 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, struct a
         return atl_fail(err, ATL_E_STATE, NULL, "the memory in '%s' was changed, or was not saved by Atoll",
                         saved->state->vmstate);
     atl_task_log(worker->task, "restoring the memory from '%s'", saved->state->vmstate);
-    return worker->driver->volumes->restore(worker->hypervisor, path, xml, err);
+    const char *here = compute_domain_move_firmware(xml, machine->ovmf_code, &worker->arena);
+    return worker->driver->volumes->restore(worker->hypervisor, path, here, err);
 }
 
 /* --- hibernation --- */
@@ -260,5 +266,5 @@ enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *
     enum atl_code code = compute_vm_is_active(worker) ? ATL_OK : compute_vm_start_guest(worker, err);
     if (code == ATL_OK)
         code = compute_vm_discard_memory(worker, err);
-    return code == ATL_OK ? compute_move_cancel_and_resume(worker, err) : code;
+    return code == ATL_OK ? compute_qmp_cancel_and_resume(worker, err) : code;
 }

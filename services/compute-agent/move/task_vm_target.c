@@ -6,16 +6,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/handover.h"
 #include "move/crash.h"
-#include "move/handover.h"
+#include "move/hooks.h"
+#include "move/module.h"
 #include "move/move.h"
 #include "move/remote.h"
-#include "move/replica_hooks.h"
 #include "move/tunnel.h"
+#include "task/wait.h"
+#include "vm/hooks.h"
 
 struct target {
     struct compute_vm_task worker;
@@ -146,11 +148,10 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
         info, !is_remote(target) &&
                   compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    for (int i = 0; code == ATL_OK && state != COMPUTE_STOPPED && i < STATE_POLLS;
-         i++) { /* the guest may have just left this node */
-        compute_vm_sleep(worker, state_poll_period);
+    /* The guest may have just left this node. */
+    struct atl_wait wait = atl_task_wait(worker->task, STATE_POLLS * state_poll_period, state_poll_period);
+    while (code == ATL_OK && state != COMPUTE_STOPPED && atl_wait_pause(&wait))
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    }
     pb_qemu_host_info_set_running(info, state != COMPUTE_STOPPED);
     for (size_t i = 0; code == ATL_OK && i < ask->n_storage; i++)
         code = storage_info(target, ask->storage[i], &info->storage[info->n_storage++], err);
@@ -237,7 +238,8 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     for (size_t i = 0;
          is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
         compute_vm_give_to_qemu(worker, machine->volumes[i].path);
-    enum atl_code code = compute_move_xml(prepare->xml, texts, count, &worker->arena, &xml, err);
+    const char *domain = compute_domain_move_firmware(prepare->xml, machine->ovmf_code, &worker->arena);
+    enum atl_code code = compute_move_xml(domain, texts, count, &worker->arena, &xml, err);
     if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml.data, true, err);
     target->started = code == ATL_OK;
@@ -246,8 +248,8 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
      * stays paused needs active disks, or QEMU could not migrate it again.
      */
     if (code == ATL_OK)
-        code = compute_move_capability(worker, "late-block-activate",
-                                       !(prepare->has_paused && prepare->paused), err);
+        code = compute_qmp_set_capability(worker, "late-block-activate",
+                                          !(prepare->has_paused && prepare->paused), err);
     return code;
 }
 
@@ -262,22 +264,18 @@ static enum atl_code export_disks(struct target *target, struct atl_error *err)
         if (!has_move_mode(planned, COMPUTE_MOVE_MIRROR))
             continue;
         if (!has_server)
-            code = compute_move_command(
-                worker, "nbd-server-start",
-                atl_arena_format(&worker->arena,
-                                 "{\"addr\":{\"type\":\"unix\",\"data\":{\"path\":\"%s/nbd.sock\"}}}",
-                                 target->run_dir),
-                err);
+            code = compute_qmp_start_nbd(
+                worker, atl_arena_format(&worker->arena, "%s/nbd.sock", target->run_dir), err);
         has_server = true;
         if (code == ATL_OK)
-            code = compute_move_block_name(worker, planned->name, &name, err);
+            code = compute_qmp_find_node(worker, planned->name, &name, err);
         if (code == ATL_OK)
-            code = compute_move_command(
+            code = compute_qmp_run(
                 worker, "block-export-add",
-                atl_arena_format(&worker->arena,
-                                 "{\"type\":\"nbd\",\"id\":\"move-%s\",\"node-name\":\"%s\",\"name\":\"%s\","
-                                 "\"writable\":true}",
-                                 planned->name, name, planned->name),
+                COMPUTE_JSON({"type", .text = "nbd"},
+                             {"id", .text = atl_arena_format(&worker->arena, "move-%s", planned->name)},
+                             {"node-name", .text = name}, {"name", .text = planned->name},
+                             {"writable", .json = json_object_new_boolean(true)}),
                 err);
     }
     return code;
@@ -298,9 +296,11 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&
                             compute_move_map_bitmaps(worker, target->prepare, NULL) == ATL_OK;
     if (code == ATL_OK)
-        code = compute_move_command(
-            worker, "migrate-incoming",
-            atl_arena_format(&worker->arena, "{\"uri\":\"unix:%s/ram.sock\"}", target->run_dir), err);
+        code =
+            compute_qmp_run(worker, "migrate-incoming",
+                            COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s/ram.sock",
+                                                                          target->run_dir)}),
+                            err);
     return code;
 }
 
@@ -357,22 +357,19 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
 /* Waits for the guest's complete state, then stops the source's write access to the disks. */
 static enum atl_code wait_state(struct target *target, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + state_within;
-    char status[24] = "inmigrate";
-    enum atl_code code = ATL_OK;
+    struct atl_wait wait = atl_wait_begin(state_within, 2 * ATL_MS);
+    char status[24];
+    enum atl_code code = compute_qmp_read_status(&target->worker, status, err);
     while (code == ATL_OK && strcmp(status, "inmigrate") == 0) {
-        code = compute_move_status(&target->worker, status, err);
-        if (code == ATL_OK && atl_clock_monotonic() > end)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest's state did not arrive");
-        const struct timespec step = {.tv_nsec = 2 * ATL_MS};
-        if (code == ATL_OK && strcmp(status, "inmigrate") == 0)
-            (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
+        code = compute_qmp_read_status(&target->worker, status, err);
     }
     if (code == ATL_OK && strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
     for (size_t i = 0; code == ATL_OK && i < target->prepare->n_moving; i++)
         if (has_move_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
-            return compute_move_command(&target->worker, "nbd-server-stop", NULL, err);
+            return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
     return code;
 }
 
@@ -399,7 +396,7 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
 {
     enum { TRIES = 5 };
     const struct atl_revision locked = {.epoch = message->epoch, .number = message->number};
-    const struct timespec step = {.tv_nsec = 100 * ATL_MS};
+    struct atl_wait wait = atl_wait_tries(TRIES, 100 * ATL_MS);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_error error = {0};
     if (!atl_revision_equal(target->text.revision, locked))
@@ -408,10 +405,8 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     if (code != ATL_OK)
         return code;
     code = compute_handover_commit(&target->handover, locked, &text, &error);
-    for (int i = 1; i < TRIES && code == ATL_E_CONFLICT; i++) {
-        (void)nanosleep(&step, NULL); /* a signal only shortens the delay */
+    while (code == ATL_E_CONFLICT && atl_wait_pause(&wait))
         code = compute_handover_commit(&target->handover, locked, &text, &error);
-    }
     if (code == ATL_OK || compute_handover_resolve(&target->handover) == COMPUTE_SIDE_TARGET)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
@@ -451,7 +446,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     if (code == ATL_OK)
         code = compute_move_jobs_done(worker, &target->jobs, err);
     if (code == ATL_OK && running)
-        compute_replica_track_arrival(worker, target->prepare);
+        compute_move_hooks.track_arrival(worker, target->prepare);
     if (code == ATL_OK && target->takes_bitmaps)
         compute_move_accept_bitmaps(worker, target->prepare);
     if (code == ATL_OK) {
@@ -465,11 +460,11 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_OWNED);
     atl_task_log(worker->task, "this node owns the guest");
     if (running && !(message->has_stay_paused && message->stay_paused))
-        code = compute_move_retry(worker, compute_move_resume_target, COMPUTE_MOVE_RETRY_TIME, err);
+        code = compute_move_retry(worker, compute_qmp_resume_and_announce, COMPUTE_MOVE_RETRY_TIME, err);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
     struct atl_error error = {0};
-    if (compute_replica_adopt(worker, true, &error) != ATL_OK)
+    if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
     return code;
 }

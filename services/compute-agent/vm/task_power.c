@@ -6,8 +6,9 @@
 
 #include "guest/hook.h"
 #include "io/fs.h"
+#include "task/wait.h"
 #include "tree/txn.h"
-#include "vm/replica_hooks.h"
+#include "vm/hooks.h"
 #include "vm/task.h"
 #include "vm/task_timeout.h"
 
@@ -26,7 +27,7 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     if (worker->memory != NULL) /* the saved guest has the old devices */
         return ATL_OK;
     if (worker->file.main->state->vmstate != NULL) { /* a hibernated guest was unlocked */
-        enum atl_code discarded = compute_vm_discard_memory(worker, err);
+        enum atl_code discarded = compute_vm_hooks.discard_memory(worker, err);
         if (discarded != ATL_OK)
             return discarded;
     }
@@ -63,13 +64,13 @@ const char *compute_vm_accelerator(struct compute_vm_task *worker)
     char path[4096];
     char accel[4] = "";
     (void)snprintf(path, sizeof path, "%s/compute-agent/accelerator", atl_task_state_dir(worker->task));
-    for (int tries = 0; tries < 150; tries++) {
+    struct atl_wait wait = atl_task_wait(worker->task, 150 * poll_period, poll_period);
+    do {
         (void)atl_fs_read_text(path, accel, sizeof accel,
                                &(const struct atl_fs_read_options){.truncate = true}, NULL);
         if (strlen(accel) == 3)
             return strcmp(accel, "kvm") == 0 ? "kvm" : "tcg";
-        compute_vm_sleep(worker, poll_period);
-    }
+    } while (atl_wait_pause(&wait));
     return "tcg";
 }
 
@@ -112,7 +113,7 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     enum atl_code code = compute_vm_prepare_devices(worker, machine, err);
     if (code == ATL_OK && worker->memory != NULL)
-        code = compute_vm_restore_memory(worker, err);
+        code = compute_vm_hooks.restore_memory(worker, machine, err);
     else if (code == ATL_OK)
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
                                      worker->starts_paused || (config->has_freeze && config->freeze), err);
@@ -150,7 +151,7 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
         return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
     enum atl_code code = check_base_volumes(worker, err);
     if (code == ATL_OK)
-        code = compute_replica_adopt(worker, false, err);
+        code = compute_vm_hooks.adopt_replica(worker, false, err);
     if (code == ATL_OK)
         code = apply_pending(worker, err);
     if (code != ATL_OK)
@@ -210,8 +211,8 @@ static enum atl_code resume_guest(struct compute_vm_task *worker, struct atl_err
     enum atl_code code = worker->driver->resume(worker->hypervisor, vmid, err);
     if (code != ATL_OK || !compute_pause_is_io(&pause))
         return code;
-    for (atl_ns waited = 0; waited < io_retry_time; waited += poll_period) {
-        compute_vm_sleep(worker, poll_period);
+    for (struct atl_wait wait = atl_task_wait(worker->task, io_retry_time, poll_period);
+         atl_wait_pause(&wait);) {
         pause = worker->driver->why_paused(worker->hypervisor, vmid);
         if (compute_pause_is_io(&pause))
             return atl_fail(err, ATL_E_STATE, NULL,
@@ -268,7 +269,7 @@ static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_ta
     if (code == ATL_OK)
         code = compute_vm_lock_guest(worker, err);
     if (code == ATL_OK && may_wake && compute_guest_lock_is(worker->file.main->state->lock, "suspended"))
-        return compute_vm_wake(worker, err);
+        return compute_vm_hooks.wake(worker, err);
     if (code == ATL_OK)
         code = choose_action(worker, command, ret_do, err);
     return code;
@@ -363,7 +364,7 @@ enum atl_code compute_vm_task_stopped(struct atl_task *task, const uint8_t *spec
 /* Waits until the guest has stopped. Errors: ATL_E_DEADLINE. */
 static enum atl_code wait_off(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + seconds * ATL_SECOND;
+    struct atl_wait wait = atl_wait_begin(seconds * ATL_SECOND, poll_period); /* the renewal notices a stop */
     for (;;) {
         enum compute_state state = COMPUTE_RUNNING;
         enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
@@ -372,9 +373,8 @@ static enum atl_code wait_off(struct compute_vm_task *worker, int64_t seconds, s
         code = compute_guest_renew_lock(&worker->guest, err);
         if (code != ATL_OK)
             return code;
-        if (atl_clock_monotonic() > end)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "VM quit/powerdown failed - got timeout");
-        compute_vm_sleep(worker, poll_period);
     }
 }
 
