@@ -18,6 +18,7 @@ INLINE = re.compile(r"`(atoll [a-z][^`]*)`")
 REMARK = re.compile(r"\s{2,}|\s#")  # a remark after a command
 WRONG = 2  # atoll's exit code for a usage error
 PLACE = re.compile(r"\b[A-Z]{4,}\b")  # a placeholder such as ADDRESS
+SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43 + "\n"  # in the file that the examples name
 
 
 def shown(text):
@@ -40,7 +41,7 @@ def commands(said):
 
 def read(words, folder):
     environment = {**os.environ, "ATOLL_RUN_DIR": os.path.join(folder, "none")}
-    done = subprocess.run([ATOLL, *words], input="a word\n", capture_output=True, text=True, timeout=20, check=False,
+    done = subprocess.run([ATOLL, *words], input="a long password\n", capture_output=True, text=True, timeout=20, check=False,
                           cwd=folder, env=environment)
     return done.returncode, done.stderr.strip()
 
@@ -67,6 +68,8 @@ class Words(unittest.TestCase):
         found = list(self.found())
         self.assertGreater(len(found), 60)
         with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(16) as pool:
+            with open(os.path.join(folder, "id_ed25519.pub"), "w", encoding="utf-8") as key:
+                key.write(SSH_KEY)
             answers = pool.map(lambda one: is_known(one[1], folder, one[2]), found)  # each waits for a node, a little
             for (where, _, _), answer in zip(found, answers):
                 with self.subTest(where):
