@@ -39,7 +39,7 @@ static inline void bench_print_budget(const char *name, double value, const char
 /*
  * Prints a figure with its budget. False: a ratio or size exceeds the budget by more than a fifth, which is
  * the noise of a shared machine, or a time exceeds twice the budget. Machines differ in speed by more than
- * that, so the benchmarks in CI use this function only for ratios.
+ * that, so the codec and store benchmarks use this function only for ratios.
  */
 static inline bool bench_within(const char *name, double value, const char *unit, double budget)
 {

@@ -192,7 +192,8 @@ class Events(unittest.TestCase):
                                            ("second", "--load-cert", "short", "not a ZeroMQ certificate"),
                                            ("second", "--load-cert", "absent", "No such file")):
             self.assertIn(reason, self.env.atoll("events", "authorize", name, option, str(folder / file), check=False).stderr)
-        self.assertEqual((sorted(os.listdir(folder)), (folder / "taken_secret").read_text()), (["short", "taken_secret"], "kept"))
+        self.assertEqual(sorted(os.listdir(folder)), ["short", "taken_secret"])
+        self.assertEqual((folder / "taken_secret").read_text(), "kept")
         self.assertEqual([row["name"] for row in self.rest.get("/cluster/events/keys")], ["first"])
 
     def test_restarts_are_events_or_marked(self) -> None:
