@@ -37,8 +37,6 @@ install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/man/man1 FILES_MATCHING 
 install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/atoll/links FILES_MATCHING PATTERN "*.1" PATTERN "atoll*" EXCLUDE)
 install(PROGRAMS package/links DESTINATION libexec/atoll RENAME atoll-links)
 install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll)
-install(FILES ${CMAKE_SOURCE_DIR}/README.md DESTINATION share/doc/atoll)
-install(FILES ../docs/guides/installation.md DESTINATION share/doc/atoll RENAME ADMINISTRATION.md)
 install(FILES package/node/lintian-overrides DESTINATION share/lintian/overrides RENAME atoll)
 
 install(FILES ${ATL_PACKAGE}/atoll-witness.service DESTINATION lib/systemd/system COMPONENT witness)

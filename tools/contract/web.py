@@ -55,12 +55,20 @@ def typescript(methods: dict[str, Any]) -> str:
     return "\n".join([*lines, "}", "export type Method = keyof Api;", ""])
 
 
+def kebab_case(name: str) -> str:
+    return re.sub(r"(?<!^)([A-Z])", r"-\1", name).lower()
+
+
+def verb_of(method: Any, noun: str) -> str:
+    if method.rest is not None and method.rest.cli:
+        return str(method.rest.cli)
+    return re.sub(r"^(get|list)-", "", re.sub(rf"(?<=.)-{noun}s?$", "", kebab_case(method.name)))
+
+
 def command_of(method: Any) -> str:
     """Returns the noun and verb of the method's command, by the rules of services/cli/core/cli_commands.c."""
     noun = method.service.full_name.split(".")[1]
-    verb = re.sub(r"(?<!^)([A-Z])", r"-\1", method.name).lower()
-    verb = re.sub(r"^(get|list)-", "", re.sub(rf"(?<=.)-{noun}s?$", "", verb))
-    return f"{NOUNS.get(noun, noun)} {method.rest.cli or verb}"
+    return f"{NOUNS.get(noun, noun)} {verb_of(method, noun)}"
 
 
 def form_field(field: Any, parts: Json) -> Json:

@@ -103,7 +103,7 @@ def bundle(stage: Path, fake: bool) -> dict[str, bytes]:
 
 
 def publish(files: dict[str, bytes], out: Path) -> None:
-    """Writes and compresses the files that changed, and removes the files of older builds."""
+    """Writes and compresses the files that changed, and removes the files of older builds. The manual in docs/ stays."""
     (out / "assets").mkdir(parents=True, exist_ok=True)
     for name, data in files.items():
         path = out / name
@@ -113,7 +113,7 @@ def publish(files: dict[str, bytes], out: Path) -> None:
             path.write_bytes(data)
         if shutil.which("brotli") and not Path(f"{path}.br").exists():
             Path(f"{path}.br").write_bytes(subprocess.run(["brotli", "-c", path], stdout=subprocess.PIPE, check=True).stdout)
-    for path in list(out.rglob("*")):
+    for path in [*out.iterdir(), *(out / "assets").rglob("*")]:
         if path.is_file() and re.sub(r"\.(gz|br)$", "", str(path.relative_to(out))) not in files:
             path.unlink()
 

@@ -1,0 +1,76 @@
+"""Writes reference.json: the facts from which tools/manual generates the reference pages."""
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import openapi
+import web
+
+Json = dict[str, Any]
+
+
+def describe_field(field: Any, parts: Json) -> Json:
+    """Describes a parameter, and adds the parts of its property string to `parts`."""
+    value = next(f for f in field.sub.fields if f.name == "value") if field.given("numbered") else field
+    if value.is_property():
+        parts[value.sub.full_name] = [describe_field(part, parts) for part in value.sub.fields]
+    more = {"name": field.name, "message": field.message.full_name, "minLength": value.text("min_length"),
+            "pattern": value.text("pattern"), "requires": field.text("requires"), "privileges": field.list("privilege"),
+            "separator": field.text("separator")}
+    return {**web.form_field(field, {}), **{key: item for key, item in more.items() if item}}
+
+
+def conditions(perm: Any) -> list[str]:
+    """Returns the conditions of a permission in words. All of them must hold."""
+    found = []
+    if perm.world:
+        found.append("no login")
+    if perm.user:
+        found.append("a login; the answer may depend on the privileges of the user")
+    if getattr(perm, "self"):
+        found.append(f"the caller is the user `{getattr(perm, 'self')}`")
+    for word, names in ((" or ", perm.any), (" and ", perm.all)):
+        if names:
+            found.append(word.join(f"`{name}`" for name in names) + f" on `{perm.path}`")
+    if getattr(perm, "or"):
+        choices = [", and ".join(conditions(rule)).removeprefix("either ") for rule in getattr(perm, "or")]
+        found.append("either " + "; or ".join(choices))
+    found += [text for rule in getattr(perm, "and") for text in conditions(rule)]
+    if not perm.when:
+        return found
+    return [", and ".join(found) + " if the request has " + " or ".join(f"`{name}`" for name in perm.when)]
+
+
+def all_rules(perm: Any) -> Iterator[Any]:
+    yield perm
+    for rule in [*getattr(perm, "or"), *getattr(perm, "and")]:
+        yield from all_rules(rule)
+
+
+def command_of(method: Any) -> str:
+    """A method without a path takes its noun from the name of its service."""
+    if method.path is not None:
+        return web.command_of(method)
+    noun = web.kebab_case(method.service.full_name.split(".")[-1])
+    return f"{noun} {web.verb_of(method, noun)}"
+
+
+def describe_method(method: Any, parts: Json) -> Json:
+    found = {"command": command_of(method), "input": method.input.full_name,
+             "fields": [describe_field(field, parts) for field in method.input.flat()]}
+    if method.path is None:
+        return found
+    rules = list(all_rules(method.rest.perm))
+    return {**found, "verb": method.verb.upper(), "path": method.path, "summary": method.rest.summary,
+            "task": method.rest.task, "noToken": method.rest.no_token, "upload": method.rest.upload,
+            "stream": method.full_name == openapi.EVENT_STREAM, "conditions": conditions(method.rest.perm),
+            "privileges": sorted({name for rule in rules for name in [*rule.any, *rule.all]}),
+            "checksMore": any(rule.code for rule in rules),
+            "answer": openapi.message_schema(method.output, True)}
+
+
+def files(contract: Any) -> Iterator[tuple[str, str]]:
+    parts: Json = {}
+    methods = [describe_method(method, parts) for service in contract.services for method in service.methods
+               if not service.full_name.startswith("atoll.test.") and (method.path is not None or "cli" in method.callers)]
+    yield "reference.json", json.dumps({"methods": methods, "parts": parts}, separators=(",", ":")) + "\n"

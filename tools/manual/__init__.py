@@ -1,0 +1,1 @@
+"""Builds the manual as HTML. README.md maps the files."""

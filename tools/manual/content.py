@@ -1,0 +1,82 @@
+"""Renders the text of a page as HTML."""
+import copy
+from collections.abc import Collection, Iterator
+from html import escape
+
+from markdown_it.token import Token
+
+from .addresses import relative_address
+from .book import Book
+from .document import MARKDOWN, Document, Link
+
+
+def raw(html: str) -> Token:
+    return Token("html_inline", "", 0, content=html)
+
+
+def address_of(link: Link, page: Document, book: Book, images: Collection[str]) -> str | None:
+    """Returns None if the manual does not contain the target."""
+    if target := book.find(link.path):
+        return relative_address(page.path, target.path, link.anchor if link.anchor in target.anchors else "")
+    return relative_address(page.path, link.path) if link.path in images else None
+
+
+def source_note(link: Link) -> str:
+    """Ends the text of a link that leaves the manual, and names the file."""
+    if link.label.rstrip("/") == link.path or link.path.startswith("docs/"):
+        return "</span>"
+    return f" (<code>{escape(link.path)}</code> in the source)</span>"
+
+
+def rewrite_links(tokens: list[Token], targets: dict[int, tuple[Link, str | None]]) -> Iterator[Token]:
+    """`targets` has each link into the tree and its address, by the id of its token."""
+    closing = None
+    for token in tokens:
+        link, address = targets.get(id(token), (None, None))
+        if token.type == "link_close" and closing:
+            yield raw(closing)
+            closing = None
+        elif link is None:
+            yield token
+        elif address is not None:
+            changed = copy.copy(token)
+            changed.attrs = {**token.attrs, "src" if token.type == "image" else "href": address}
+            yield changed
+        elif token.type == "image":
+            yield raw(escape(token.content))
+        else:
+            yield raw('<span class="source">')
+            closing = source_note(link)
+
+
+def rewrite_block(tokens: list[Token], index: int) -> list[Token]:
+    """Adds anchors to headings, lets the keyboard scroll wide blocks, and avoids style attributes, which the gateway forbids."""
+    token = tokens[index]
+    match token.type:
+        case "heading_close" if token.tag != "h1":
+            anchor = escape(str(tokens[index - 2].attrGet("id")))
+            return [raw(f'<a class="anchor" href="#{anchor}" aria-label="Link to this section"></a>'), token]
+        case "table_open":
+            return [raw('<div class="table" tabindex="0">'), token]
+        case "table_close":
+            return [token, raw("</div>")]
+        case "fence" | "code_block":
+            return [raw(f'<pre tabindex="0"><code>{escape(token.content)}</code></pre>\n')]
+        case "th_open" | "td_open":
+            alignment = str(token.attrGet("style") or "").removeprefix("text-align:")
+            tag = token.tag if tokens[index + 1].content else "td"  # an empty cell is no header
+            return [raw(f'<{tag} class="{alignment}">' if alignment else f"<{tag}>")]
+        case "th_close" | "td_close":
+            return [raw(f"</{token.tag if tokens[index - 1].content else 'td'}>")]
+    return [token]
+
+
+def render(page: Document, book: Book, images: Collection[str]) -> str:
+    targets = {id(link.token): (link, address_of(link, page, book, images)) for link in page.links}
+    tokens = []
+    for index, token in enumerate(page.tokens):
+        if token.children:
+            tokens.append(Token("inline", "", 0, children=list(rewrite_links(token.children, targets))))
+        else:
+            tokens += rewrite_block(page.tokens, index)
+    return str(MARKDOWN.renderer.render(tokens, MARKDOWN.options, {}))

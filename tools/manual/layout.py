@@ -1,0 +1,56 @@
+"""Puts the text of a page into the frame: head, sidebar, table of contents, and links to the neighbours."""
+import posixpath
+from html import escape
+from string import Template
+
+from .addresses import relative_address
+from .book import FRONT, Book, Entry
+from .document import Document
+
+DEEP_CONTENTS_MAX = 60  # with more headings, the table of contents lists only the second level
+
+
+def contains(entry: Entry, path: str) -> bool:
+    return entry.path == path or any(contains(child, path) for child in entry.children)
+
+
+def entry_list(entries: list[Entry], current: str) -> str:
+    """Shows sub-pages only around the current page."""
+    items = []
+    for entry in entries:
+        mark = ' aria-current="page"' if entry.path == current else ""
+        below = entry_list(entry.children, current) if entry.children and contains(entry, current) else ""
+        items.append(f'<li><a href="{relative_address(current, entry.path)}"{mark}>{escape(entry.label)}</a>{below}</li>')
+    return f"<ul>{''.join(items)}</ul>"
+
+
+def sidebar(book: Book, current: str) -> str:
+    return "\n".join(f'<p class="chapter">{escape(title)}</p>{entry_list(entries, current)}'
+                     for title, entries in book.chapters.items())
+
+
+def contents(page: Document) -> str:
+    deepest = 3 if len(page.headings) <= DEEP_CONTENTS_MAX else 2
+    items = [f'<li class="level{heading.level}"><a href="#{escape(heading.anchor)}">{escape(heading.title)}</a></li>'
+             for heading in page.headings if 2 <= heading.level <= deepest]
+    if len(items) < 2:
+        return ""
+    return ('<nav class="contents" aria-label="On this page"><details open><summary>On this page</summary>'
+            f'<ul>{"".join(items)}</ul></details></nav>')
+
+
+def neighbours(book: Book, current: str) -> str:
+    if current not in book.order:
+        return ""
+    index = book.order.index(current)
+    return "".join(f'<a rel="{rel}" href="{relative_address(current, book.order[at])}"><small>{word}</small>'
+                   f"{escape(book.pages[book.order[at]].title)}</a>"
+                   for at, rel, word in ((index - 1, "prev", "Previous"), (index + 1, "next", "Next"))
+                   if 0 <= at < len(book.order))
+
+
+def render(template: str, page: Document, book: Book, content: str) -> str:
+    root = posixpath.dirname(relative_address(page.path, FRONT))
+    title = page.title if page.path == FRONT else f"{page.title} · Atoll manual"
+    return Template(template).substitute(title=escape(title), root=root and root + "/", sidebar=sidebar(book, page.path),
+                                         contents=contents(page), content=content, neighbours=neighbours(book, page.path))

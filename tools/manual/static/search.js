@@ -1,0 +1,144 @@
+// The search field. It loads the index at first use, and puts text into the page only as text nodes.
+'use strict';
+(() => {
+    const RESULTS_MAX = 30;
+    const EXCERPT_LENGTH = 150;
+    const base = document.currentScript.src;
+    const form = document.querySelector('.search');
+    const field = form.querySelector('input');
+    const panel = form.querySelector('.results');
+    const status = panel.querySelector('p');
+    const list = panel.querySelector('ol');
+    let loading;
+
+    function toSections([path, page, sections]) {
+        return sections.map(([anchor, title, text]) => ({
+            address: new URL(anchor ? `${path}#${anchor}` : path, base).href,
+            page,
+            title,
+            text,
+            lower: { page: page.toLowerCase(), title: title.toLowerCase(), text: text.toLowerCase() },
+            weight: (anchor ? 0 : 6) + (/^(tutorial|guides)\//.test(path) ? 8 : 0) - (/^internals\//.test(path) ? 8 : 0),
+        }));
+    }
+
+    /** Resolves to the sections, or to null if the index cannot be loaded. The next call then tries again. */
+    function loadIndex() {
+        loading ??= new Promise((resolve) => {
+            const script = document.createElement('script');
+            script.src = new URL('search-index.js', base).href;
+            script.onload = () => resolve(window.manualIndex.flatMap(toSections));
+            script.onerror = () => {
+                loading = undefined;
+                script.remove();
+                resolve(null);
+            };
+            document.head.append(script);
+        });
+        return loading;
+    }
+
+    /** A word matches at the start of a word of the text, so that "ha" does not find "change". */
+    function patternOf(word) {
+        return (/^[a-z0-9]/.test(word) ? '(?<![a-z0-9])' : '') + word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+    }
+
+    /** Returns 0 unless each word occurs. Any match in the title outranks all matches in the text. */
+    function rank({ lower, weight }, phrase, patterns) {
+        const inTitle = patterns.filter((pattern) => pattern.test(lower.title));
+        const others = patterns.filter((pattern) => !inTitle.includes(pattern));
+        const inPage = others.filter((pattern) => pattern.test(lower.page));
+        if (!others.every((pattern) => inPage.includes(pattern) || pattern.test(lower.text))) return 0;
+        const mentions = Math.min(lower.text.split(phrase).length - 1, 5);
+        const closeness = lower.title.includes(phrase) ? (20 * phrase.length) / lower.title.length : 0;
+        return 10 + 100 * inTitle.length + closeness + (inTitle.length ? 10 : 2) * inPage.length + 2 * mentions + weight;
+    }
+
+    function element(tag, ...children) {
+        const made = document.createElement(tag);
+        made.append(...children);
+        return made;
+    }
+
+    function marked(text, anyWord) {
+        return text.split(anyWord).map((part, index) => (index % 2 ? element('mark', part) : part));
+    }
+
+    function excerpt(text, anyWord) {
+        const found = text.search(anyWord);
+        const start = found < EXCERPT_LENGTH / 2 ? 0 : text.lastIndexOf(' ', found - 30) + 1;
+        const end = start + EXCERPT_LENGTH;
+        return (start ? '… ' : '') + text.slice(start, end) + (end < text.length ? ' …' : '');
+    }
+
+    function resultItem(section, anyWord) {
+        const link = element(
+            'a',
+            element('b', ...marked(section.title, anyWord)),
+            element('small', section.page === section.title ? '' : section.page),
+            element('span', ...marked(excerpt(section.text, anyWord), anyWord)),
+        );
+        link.href = section.address;
+        return element('li', link);
+    }
+
+    function showResults(sections, typed) {
+        const words = typed.toLowerCase().split(/\s+/);
+        const patterns = words.map((word) => new RegExp(patternOf(word)));
+        const anyWord = new RegExp(`(${words.map(patternOf).join('|')})`, 'i');
+        const found = sections
+            .map((section) => ({ section, rank: rank(section, words.join(' '), patterns) }))
+            .filter((result) => result.rank > 0)
+            .sort((a, b) => b.rank - a.rank);
+        list.replaceChildren(...found.slice(0, RESULTS_MAX).map(({ section }) => resultItem(section, anyWord)));
+        panel.scrollTop = 0;
+        if (found.length === 0) status.textContent = `No section contains “${typed}”.`;
+        else if (found.length > RESULTS_MAX) status.textContent = `The best ${RESULTS_MAX} of ${found.length} sections`;
+        else status.textContent = found.length === 1 ? '1 section' : `${found.length} sections`;
+    }
+
+    async function search() {
+        const typed = field.value.trim();
+        panel.hidden = !typed;
+        list.replaceChildren();
+        if (!typed) return;
+        status.textContent = 'Searching …';
+        const sections = await loadIndex();
+        if (typed !== field.value.trim()) return;
+        if (sections) showResults(sections, typed);
+        else status.textContent = 'Cannot load the search index. Type again to retry.';
+    }
+
+    function onKey(event) {
+        const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+        if (event.key === 'Escape' && !panel.hidden) {
+            event.preventDefault();
+            field.focus();
+            panel.hidden = true;
+        } else if (step) {
+            event.preventDefault();
+            panel.hidden = !field.value.trim();
+            const stops = [field, ...list.querySelectorAll('a')];
+            stops[stops.indexOf(document.activeElement) + step]?.focus();
+        }
+    }
+
+    field.addEventListener('focus', loadIndex);
+    field.addEventListener('input', search);
+    field.addEventListener('click', search);
+    form.addEventListener('keydown', onKey);
+    form.addEventListener('submit', async (event) => {
+        event.preventDefault();
+        await search();
+        list.querySelector('a')?.click();
+    });
+    list.addEventListener('click', (event) => (panel.hidden = !event.ctrlKey && !event.metaKey));
+    for (const type of ['pointerdown', 'focusin'])
+        addEventListener(type, (event) => (panel.hidden ||= !form.contains(event.target)));
+    addEventListener('keydown', (event) => {
+        if (event.key !== '/' || event.target === field || event.ctrlKey || event.metaKey) return;
+        event.preventDefault();
+        field.focus();
+        field.select();
+    });
+})();
