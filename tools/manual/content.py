@@ -50,7 +50,7 @@ def rewrite_links(tokens: list[Token], targets: dict[int, tuple[Link, str | None
 
 
 def rewrite_block(tokens: list[Token], index: int) -> list[Token]:
-    """Adds anchors to headings, lets the keyboard scroll wide blocks, and avoids style attributes, which the gateway forbids."""
+    """Adds anchors, lets the keyboard scroll wide blocks, and avoids style attributes: the gateway forbids them."""
     token = tokens[index]
     match token.type:
         case "heading_close" if token.tag != "h1":

@@ -8,6 +8,7 @@ from .book import FRONT, Book, Entry
 from .document import Document
 
 DEEP_CONTENTS_MAX = 60  # with more headings, the table of contents lists only the second level
+PATH_LENGTH_MAX = 24
 
 
 def contains(entry: Entry, path: str) -> bool:
@@ -29,10 +30,20 @@ def sidebar(book: Book, current: str) -> str:
                      for title, entries in book.chapters.items())
 
 
+def short_title(title: str) -> str:
+    """Shortens the path of a REST method from the left, because neighbours differ at the end."""
+    verb, _, path = title.partition(" /")
+    if not verb.isupper() or len(path) <= PATH_LENGTH_MAX:
+        return title
+    while len(path) > PATH_LENGTH_MAX and "/" in path:
+        path = path.partition("/")[2]
+    return f"{verb} …/{path}"
+
+
 def contents(page: Document) -> str:
     deepest = 3 if len(page.headings) <= DEEP_CONTENTS_MAX else 2
-    items = [f'<li class="level{heading.level}"><a href="#{escape(heading.anchor)}">{escape(heading.title)}</a></li>'
-             for heading in page.headings if 2 <= heading.level <= deepest]
+    items = [f'<li class="level{heading.level}"><a href="#{escape(heading.anchor)}">'
+             f"{escape(short_title(heading.title))}</a></li>" for heading in page.headings if 2 <= heading.level <= deepest]
     if len(items) < 2:
         return ""
     return ('<nav class="contents" aria-label="On this page"><details open><summary>On this page</summary>'

@@ -37,7 +37,7 @@ def limits_of(field: Json, facts: Facts) -> str:
     found = [*span(field.get("min"), field.get("max")), *span(field.get("minLength"), field.get("maxLength"), " characters")]
     if "values" in field:
         found.append(codes(value or '""' for value in field["values"]))
-    if "format" in field:
+    if "format" in field and not ("min" in field and "max" in field):
         found.append(markup.text(facts.describe_format(field["format"])))
     if "pattern" in field:
         found.append("matches " + code(field["pattern"]))
@@ -60,7 +60,7 @@ def notes_of(field: Json) -> Iterator[str]:
     if field.get("forTypes"):
         yield f"Only for the type {codes(field['forTypes'], ' or ')}."
     if field.get("secret"):
-        yield "The value is a secret."
+        yield "A secret: `atoll` takes it as `-` for standard input, or as `@FILE`."
 
 
 def help_of(field: Json) -> str:
@@ -97,4 +97,5 @@ def parameters(page: str, head: str, method: Json, fields: list[Json], name_of: 
     return markup.blocks(
         field_table(page, head, own, name_of, facts),
         *(parts_table(page, field, facts) for field in own if "parts" in field and field["parts"] not in facts.place_of_parts),
-        *(f"{markup.link(subject.title, page, subject.page)}: {', '.join(sorted(links))}." for subject, links in shared.items()))
+        *(f"{markup.link(subject.title, page, subject.page)}: {', '.join(sorted(links))}."
+          for subject, links in shared.items()))

@@ -41,8 +41,7 @@ def shorten(words: str) -> str:
 
 def help_texts(roff: str) -> list[str]:
     """Returns the unfilled blocks of a page, which hold the output of --help."""
-    escapes = {"\\-": "-", "\\e": "\\", "\\&": ""}
-    return [shorten(re.sub(r"\\[-e&]", lambda found: escapes[found[0]], block))
+    return [shorten(block.replace("\\-", "-").replace("\\&", "").replace("\\e", "\\"))
             for block in re.findall(r"^\.nf\n(.*?)^\.fi$", roff, flags=re.M | re.S)]
 
 

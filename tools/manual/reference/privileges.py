@@ -39,5 +39,6 @@ def pages(facts: Facts) -> Iterator[tuple[str, str]]:
     if odd := sorted(set(facts.privileges) ^ set(MEANINGS)):
         raise ManualError(f"tools/manual/reference/meanings.py must describe exactly the privileges; see {', '.join(odd)}")
     yield PRIVILEGES, markup.blocks(
-        INTRODUCTION, "## Built-in roles", markup.table(["role", "privileges"], (role_row(role, facts) for role in facts.roles)),
+        INTRODUCTION,
+        "## Built-in roles", markup.table(["role", "privileges"], (role_row(role, facts) for role in facts.roles)),
         "## Privileges", *(section(privilege, facts) for privilege in facts.privileges))

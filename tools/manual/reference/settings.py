@@ -17,7 +17,7 @@ NOTATION = """## Notation
 | `net[n]` | numbered keys: `net0`, `net1` and so on |
 | property string | parts in the form `KEY=VALUE,KEY=VALUE`, such as `virtio,bridge=vmbr0`; a table lists the parts |
 | matches | the whole value must match this Perl regular expression |
-| not implemented | Atoll knows the key, but refuses a request that would need the feature |"""
+| not implemented | Atoll knows the key, but accepts at most its default |"""
 
 
 def parts_of(page: str, field: Json, facts: Facts) -> str:
@@ -33,7 +33,7 @@ def setting(page: str, field: Json, facts: Facts) -> str:
     privileges = facts.link_privileges(page, markup.codes(field.get("privileges", []), " or "))
     items = {"Type": fields.type_of(field), "Values": fields.limits_of(field, facts), "Default": fields.default_of(field),
              "A change needs": privileges}
-    return markup.blocks(f"## {markup.code(key_of(field))}", fields.help_of(field),
+    return markup.blocks(f"{'###' if fields.is_unbuilt(field) else '##'} {markup.code(key_of(field))}", fields.help_of(field),
                          markup.bullets(f"{name}: {value}" for name, value in items.items() if value),
                          parts_of(page, field, facts))
 
@@ -44,10 +44,13 @@ def commands_of(page: str, subject: Subject) -> list[str]:
 
 def subject_page(subject: Subject, facts: Facts) -> str:
     notation = markup.link("Settings", subject.page, SETTINGS, "Notation")
+    keys = facts.settings_of(subject)
+    unbuilt = [setting(subject.page, field, facts) for field in keys if fields.is_unbuilt(field)]
     return markup.blocks(f"# {subject.title}",
                          f"Set these keys with {' or '.join(commands_of(subject.page, subject))}. "
                          f"{notation} explains the notation.",
-                         *(setting(subject.page, field, facts) for field in facts.settings_of(subject)))
+                         *(setting(subject.page, field, facts) for field in keys if not fields.is_unbuilt(field)),
+                         "## Keys that are not implemented" if unbuilt else "", *unbuilt)
 
 
 def pages(facts: Facts) -> Iterator[tuple[str, str]]:

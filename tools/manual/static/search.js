@@ -38,20 +38,32 @@
         return loading;
     }
 
-    /** A word matches at the start of a word of the text, so that "ha" does not find "change". */
+    /** A word matches only at the start of a word. "net0" also finds "net[n]", and "-" also finds "_". */
     function patternOf(word) {
-        return (/^[a-z0-9]/.test(word) ? '(?<![a-z0-9])' : '') + word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+        const literal = word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replace(/[-_]/g, '[-_]');
+        const numbered = literal.replace(/(?<=[a-z])\d+$/, '(?:$&|\\[n\\])');
+        return (/^[a-z0-9]/.test(word) ? '(?<![a-z0-9])' : '') + numbered;
     }
 
-    /** Returns 0 unless each word occurs. Any match in the title outranks all matches in the text. */
-    function rank({ lower, weight }, phrase, patterns) {
-        const inTitle = patterns.filter((pattern) => pattern.test(lower.title));
-        const others = patterns.filter((pattern) => !inTitle.includes(pattern));
-        const inPage = others.filter((pattern) => pattern.test(lower.page));
-        if (!others.every((pattern) => inPage.includes(pattern) || pattern.test(lower.text))) return 0;
-        const mentions = Math.min(lower.text.split(phrase).length - 1, 5);
-        const closeness = lower.title.includes(phrase) ? (20 * phrase.length) / lower.title.length : 0;
-        return 10 + 100 * inTitle.length + closeness + (inTitle.length ? 10 : 2) * inPage.length + 2 * mentions + weight;
+    function parseQuery(typed) {
+        const patterns = typed.toLowerCase().split(/\s+/).map((word) => patternOf(word.replace(/^--(?=.)/, '')));
+        return {
+            words: patterns.map((pattern) => new RegExp(pattern)),
+            phrase: new RegExp(`${patterns.join(' ')}(?:s|ing)?(?![a-z])`, 'g'),
+            anyWord: new RegExp(`(${patterns.join('|')})`, 'i'),
+        };
+    }
+
+    /** Returns 0 unless each word occurs. More words in the title always rank higher. */
+    function rank({ lower, weight }, { words, phrase }) {
+        const others = words.filter((word) => !word.test(lower.title));
+        const inPage = others.filter((word) => word.test(lower.page));
+        if (!others.every((word) => inPage.includes(word) || word.test(lower.text))) return 0;
+        const inTitle = lower.title.match(phrase)?.[0];
+        const titleRank = 200 * (words.length - others.length) + (inTitle ? 15 + (15 * inTitle.length) / lower.title.length : 0);
+        const mentions = Math.min(lower.text.match(phrase)?.length ?? 0, 4);
+        const textRank = mentions && (words.length > 1 ? 12 : 2) + mentions;
+        return 10 + titleRank + textRank + (titleRank ? 10 : 2) * Math.min(inPage.length, 3) + weight;
     }
 
     function element(tag, ...children) {
@@ -83,14 +95,12 @@
     }
 
     function showResults(sections, typed) {
-        const words = typed.toLowerCase().split(/\s+/);
-        const patterns = words.map((word) => new RegExp(patternOf(word)));
-        const anyWord = new RegExp(`(${words.map(patternOf).join('|')})`, 'i');
+        const query = parseQuery(typed);
         const found = sections
-            .map((section) => ({ section, rank: rank(section, words.join(' '), patterns) }))
+            .map((section) => ({ section, rank: rank(section, query) }))
             .filter((result) => result.rank > 0)
             .sort((a, b) => b.rank - a.rank);
-        list.replaceChildren(...found.slice(0, RESULTS_MAX).map(({ section }) => resultItem(section, anyWord)));
+        list.replaceChildren(...found.slice(0, RESULTS_MAX).map(({ section }) => resultItem(section, query.anyWord)));
         panel.scrollTop = 0;
         if (found.length === 0) status.textContent = `No section contains “${typed}”.`;
         else if (found.length > RESULTS_MAX) status.textContent = `The best ${RESULTS_MAX} of ${found.length} sections`;
