@@ -45,7 +45,7 @@ def rewrite_links(tokens: list[Token], targets: dict[int, tuple[Link, str | None
         elif token.type == "image":
             yield raw(escape(token.content))
         else:
-            yield raw('<span class="source">')
+            yield raw("<span>")
             closing = source_note(link)
 
 

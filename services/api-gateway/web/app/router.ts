@@ -31,7 +31,9 @@ export function setQuery(changes: Record<string, string | undefined>): void {
 }
 
 function onClick(event: MouseEvent): void {
-    const link = (event.target as Element).closest('a[href^="/"]:not([target], [download], [href^="/docs/"])');
+    const link = (event.target as Element).closest(
+        'a[href^="/"]:not([target], [download], [href^="/docs/"])',
+    );
     const modified = event.button !== 0 || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
     if (!link || modified || event.defaultPrevented) return;
     event.preventDefault();

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { ApiError, describeError, request } from '../app/api';
 import { logIn } from '../app/session';
 import { language, stored } from '../app/settings';
+import { MANUAL } from '../core/help';
 import { Button } from '../ui/button';
 import { Logo } from '../ui/icon';
 import { Failure } from '../ui/parts';
@@ -91,6 +92,9 @@ export function Login({ previousUser }: { previousUser?: string }) {
                 <Button kind="bare" onClick={switchLanguage}>
                     {t('otherLanguage')}
                 </Button>
+                <a class="btn bare" href={MANUAL} target="_blank">
+                    {t('manual')}
+                </a>
             </form>
         </main>
     );

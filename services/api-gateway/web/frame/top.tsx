@@ -4,6 +4,7 @@ import { mayAnywhere } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { systemIsDark, theme } from '../app/settings';
+import { MANUAL } from '../core/help';
 import { addressOf } from '../places/places';
 import { Icon, Logo } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
@@ -26,6 +27,7 @@ function accountItems(): MenuItem[] {
         { icon: 'moon', label: t('switchTheme'), run: switchTheme },
         { icon: 'globe', label: t('otherLanguage'), run: switchLanguage },
         { icon: 'keyboard', label: placeNames('keys'), run: () => go('/keys') },
+        { icon: 'book', label: t('manual'), run: () => void open(MANUAL, '_blank', 'noopener') },
         {
             icon: 'power',
             label: t('logOut'),
@@ -60,6 +62,10 @@ export function Top() {
             <a class="btn bare desktop" href="/guests">
                 <Icon name="list" />
                 {common('guests')}
+            </a>
+            <a class="btn bare desktop" href={MANUAL} target="_blank">
+                <Icon name="book" />
+                {t('manual')}
             </a>
             {mayAnywhere('VM.Allocate') && (
                 <Menu label={common('create')} icon="plus" kind="main" text items={createItems} />

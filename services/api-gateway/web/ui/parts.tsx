@@ -6,10 +6,11 @@ import type { Loading } from '../app/use-api';
 import { splitTags } from '../core/resource';
 import { t } from '../words/common';
 import { Button } from './button';
+import { HelpLink } from './help';
 
 type Children = { children?: ComponentChildren };
 
-/** The first line of a place; the children are its buttons. It also sets the title of the window. */
+/** The first line of a place; the children are its buttons. It adds the help link, and sets the window's title. */
 export function Head(
     props: { title: string; icon?: ComponentChildren; detail?: ComponentChildren } & Children,
 ) {
@@ -21,6 +22,7 @@ export function Head(
                 {props.title}
             </h1>
             <span class="muted grow">{props.detail}</span>
+            <HelpLink />
             {props.children}
         </div>
     );
