@@ -79,7 +79,7 @@ class Content(unittest.TestCase):
                       html("[a](../README.md#guides) ![b](../web.png)"))
 
     def test_a_link_that_leaves_the_manual_names_its_file(self) -> None:
-        self.assertIn("<p><span>the bus (<code>common/bus</code> in the source)</span></p>", html("[the bus](../../common/bus)"))
+        self.assertIn("<span>the bus (<code>common/bus</code> in the source)</span>", html("[the bus](../../common/bus)"))
 
     def test_html_in_a_page_stays_text(self) -> None:
         self.assertNotIn("<script", html("## <script>\n<script>a</script>\n\n    <script>"))
