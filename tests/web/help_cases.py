@@ -17,7 +17,7 @@ class Help(BrowserCase):
 
     def test_the_manual_lists_the_roles_of_the_node(self) -> None:
         """The manual reads the roles from the source code; the node has them compiled."""
-        roles = [role for role in self.env.rest.get("/access/roles") if role["special"]]
+        roles = [role for role in self.env.rest.get("/access/roles") if role.get("special")]
         expected = {(name, role["roleid"]) for role in roles for name in role["privs"].split(",") if name}
         self.addCleanup(self.page.open, "/")
         self.page.open("/docs/reference/privileges.html")

@@ -20,6 +20,11 @@ def describe_field(field: Any, parts: Json) -> Json:
     return {**web.form_field(field, {}), **{key: item for key, item in more.items() if item}}
 
 
+def listing(names: list[str], word: str) -> str:
+    *others, last = [f"`{name}`" for name in names]
+    return f"{', '.join(others)} {word} {last}" if others else last
+
+
 def conditions(perm: Any) -> list[str]:
     """Returns the conditions of a permission in words. All of them must hold."""
     found = []
@@ -29,16 +34,16 @@ def conditions(perm: Any) -> list[str]:
         found.append("a login; the answer may depend on the privileges of the user")
     if getattr(perm, "self"):
         found.append(f"the caller is the user `{getattr(perm, 'self')}`")
-    for word, names in ((" or ", perm.any), (" and ", perm.all)):
+    for word, names in (("or", perm.any), ("and", perm.all)):
         if names:
-            found.append(word.join(f"`{name}`" for name in names) + f" on `{perm.path}`")
+            found.append(f"{listing(names, word)} on `{perm.path}`")
     if getattr(perm, "or"):
         choices = [", and ".join(conditions(rule)).removeprefix("either ") for rule in getattr(perm, "or")]
         found.append("either " + "; or ".join(choices))
     found += [text for rule in getattr(perm, "and") for text in conditions(rule)]
     if not perm.when:
         return found
-    return [", and ".join(found) + " if the request has " + " or ".join(f"`{name}`" for name in perm.when)]
+    return [", and ".join(found) + " if the request has " + listing(perm.when, "or")]
 
 
 def all_rules(perm: Any) -> Iterator[Any]:

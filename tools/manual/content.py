@@ -49,6 +49,12 @@ def rewrite_links(tokens: list[Token], targets: dict[int, tuple[Link, str | None
             closing = source_note(link)
 
 
+def table_classes(tokens: list[Token], start: int) -> str:
+    """A phone shows the cells of a table of fields below each other. Such a table ends with the column "description"."""
+    end = next(at for at in range(start, len(tokens)) if tokens[at].type == "th_close" and tokens[at + 1].type == "tr_close")
+    return "table fields" if tokens[end - 1].content == "description" else "table"
+
+
 def rewrite_block(tokens: list[Token], index: int) -> list[Token]:
     """Adds anchors, lets the keyboard scroll wide blocks, and avoids style attributes: the gateway forbids them."""
     token = tokens[index]
@@ -57,7 +63,7 @@ def rewrite_block(tokens: list[Token], index: int) -> list[Token]:
             anchor = escape(str(tokens[index - 2].attrGet("id")))
             return [raw(f'<a class="anchor" href="#{anchor}" aria-label="Link to this section"></a>'), token]
         case "table_open":
-            return [raw('<div class="table" tabindex="0">'), token]
+            return [raw(f'<div class="{table_classes(tokens, index)}" tabindex="0">'), token]
         case "table_close":
             return [token, raw("</div>")]
         case "fence" | "code_block":

@@ -1,7 +1,5 @@
 """Puts the text of a page into the frame: head, sidebar, table of contents, and links to the neighbours."""
-import itertools
 import posixpath
-from collections.abc import Iterator
 from html import escape
 from string import Template
 
@@ -27,19 +25,8 @@ def entry_list(entries: list[Entry], current: str) -> str:
     return f"<ul>{''.join(items)}</ul>"
 
 
-def chapter_lists(entries: list[Entry], current: str) -> Iterator[str]:
-    """Folds the pages of a deeper folder, such as internals/decisions."""
-    for folder, group in itertools.groupby(entries, lambda entry: posixpath.dirname(entry.path.removesuffix("/README.md"))):
-        listing = entry_list(list(group), current)
-        if folder.count("/") < 2:
-            yield listing
-            continue
-        state = " open" if current.startswith(folder + "/") else ""
-        yield f"<details{state}><summary>{escape(posixpath.basename(folder).capitalize())}</summary>{listing}</details>"
-
-
 def sidebar(book: Book, current: str) -> str:
-    return "\n".join(f'<p class="chapter">{escape(title)}</p>{"".join(chapter_lists(entries, current))}'
+    return "\n".join(f'<p class="chapter">{escape(title)}</p>{entry_list(entries, current)}'
                      for title, entries in book.chapters.items())
 
 
