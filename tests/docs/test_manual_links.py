@@ -3,13 +3,15 @@
 import functools
 import json
 import re
+import subprocess
+import tempfile
 import unittest
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 import support_path  # noqa: F401
-from support.paths import BUILD, TOP
+from support.paths import BUILD, TOP, binary
 
 MANUAL = Path(BUILD, "web", "docs")
 PLACES = Path(TOP, "services", "api-gateway", "web", "places")
@@ -109,6 +111,21 @@ class Files(unittest.TestCase):
         text = "".join(path.read_text("utf-8") for path in MANUAL.glob("reference/rest/*.html"))
         self.assertCountEqual(re.findall(r"<h2 [^>]*>([^<]+)", text),
                               [f"{verb.upper()} {path}" for path, verbs in paths.items() for verb in verbs])
+
+    def test_the_reference_has_each_command_and_option_of_the_man_pages(self) -> None:
+        shown = {}
+        for path in MANUAL.glob("reference/commands/*.html"):
+            shown.update(re.findall(r"<h2 [^>]*>([^<]+)(.*?)(?=<h2|</main)", path.read_text("utf-8"), re.S))
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run([binary("atoll"), "completion", "man", folder], check=True)
+        roff = "".join(path.read_text("utf-8") for path in Path(folder).glob("atoll-*.1")).replace("\\-", "-")
+        roff = roff.replace("atoll qemu ", "atoll vm ").replace("atoll lxc ", "atoll ct ")
+        commands = re.findall(r"^usage: (atoll \S+ \S+)(.*?)^\.fi", roff, re.S | re.M)
+        self.assertGreater(len(commands), 300)
+        for command, text in commands:
+            options = [re.sub("N$", "[n]", name) for name in re.findall(r"^  --(\S+)", text, re.M)]
+            self.assertEqual([name for name in options if f"<code>--{name}<" not in shown[command]
+                              and f"<code>{name.upper()}<" not in shown[command]], [], command)
 
 
 if __name__ == "__main__":

@@ -36,6 +36,8 @@ def options(page: str, command: Command, method: Json, facts: Facts) -> str:
 
     shown = [field for field in method["fields"] if field["name"].upper() in command.arguments
              or not (field.get("unbuilt") or "{" + field["name"] + "}" in method.get("path", ""))]
+    shown += [{"name": name, "type": "file name", "help": text, "message": method["input"]}
+              for name, text in command.file_options.items()]
     return fields.parameters(page, "argument or option", method, shown, name_of, facts)
 
 

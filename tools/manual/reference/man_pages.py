@@ -18,6 +18,7 @@ class Command:
     summary: str
     has_options: bool
     route: str  # such as "GET /version"; empty if the command has no REST method of its own
+    file_options: dict[str, str]  # the help of the options that are no parameters of the method
 
 
 @dataclass(frozen=True)
@@ -51,7 +52,8 @@ def read_command(help_text: str) -> Command:
     if not found:
         raise ManualError(f"cannot read the help of a command: {help_text.splitlines()[0]}")
     same = re.search(r"^The same as: atoll api (\w+) (\S+)$", help_text, flags=re.M)
-    return Command(found[1], found[2].split(), found[4] or "", bool(found[3]), f"{VERBS[same[1]]} {same[2]}" if same else "")
+    return Command(found[1], found[2].split(), found[4] or "", bool(found[3]), f"{VERBS[same[1]]} {same[2]}" if same else "",
+                   dict(re.findall(r"^  --(\S+) FILE\n +(.*)$", help_text, flags=re.M)))
 
 
 def read_nouns(pages: dict[str, str]) -> list[Noun]:
