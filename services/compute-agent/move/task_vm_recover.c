@@ -4,15 +4,15 @@
  * first writer succeed.
  */
 #include <string.h>
-#include <time.h>
 
 #include "guest/task_volumes.h"
+#include "io/wait.h"
 #include "move/move.h"
-#include "move/replica_hooks.h"
+#include "vm/hooks.h"
 
 static void free_noted(struct compute_vm_task *worker, const char *name)
 {
-    const char **volumes = compute_move_lines(
+    const char **volumes = compute_guest_split_lines(
         atl_task_read_note(worker->task, worker->spec->upid, name, &worker->arena), &worker->arena);
     for (size_t i = 0; volumes[i] != NULL; i++)
         compute_guest_free_volumes(&worker->guest, &volumes[i], 1);
@@ -28,7 +28,8 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "the migration %s was interrupted", worker->spec->upid);
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays here");
-        code = was_running ? compute_move_cancel_and_resume(worker, err) : compute_move_cancel(worker, err);
+        code = was_running ? compute_qmp_cancel_and_resume(worker, err)
+                           : compute_qmp_cancel_migration(worker, err);
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
     atl_task_log(worker->task, "the target node owns the guest");
@@ -43,13 +44,13 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
 /* Cancels the receive jobs and removes the volumes that the migration created here. */
 static enum atl_code free_received_volumes(struct compute_vm_task *worker, struct atl_error *err)
 {
-    const char **jobs = compute_move_lines(
+    const char **jobs = compute_guest_split_lines(
         atl_task_read_note(worker->task, worker->spec->upid, "jobs", &worker->arena), &worker->arena);
     for (size_t i = 0; jobs[i] != NULL; i++)
         compute_guest_cancel_copy(&worker->guest, jobs[i]);
     const char **volumes = NULL;
     const char *noted = atl_task_read_note(worker->task, worker->spec->upid, "keep", &worker->arena);
-    const char **keep = compute_move_lines(noted, &worker->arena);
+    const char **keep = compute_guest_split_lines(noted, &worker->arena);
     if (noted[0] == '\0')
         return ATL_OK;
     enum atl_code code = compute_move_own_volumes(worker, &volumes, err);
@@ -81,9 +82,9 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "this node owns the guest");
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK && state == COMPUTE_PAUSED)
-        code = compute_move_resume_target(worker, err);
+        code = compute_qmp_resume_and_announce(worker, err);
     struct atl_error error = {0};
-    if (code == ATL_OK && compute_replica_adopt(worker, true, &error) != ATL_OK)
+    if (code == ATL_OK && compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
     return code;
 }
@@ -93,7 +94,7 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
 {
     const struct compute_driver_options options = {.uri = worker->spec->libvirt_uri,
                                                    .state_dir = atl_task_state_dir(worker->task)};
-    atl_ns began = atl_clock_monotonic();
+    struct atl_wait wait = atl_wait_begin(limit, ATL_SECOND);
     bool has_warned = false;
     for (;;) {
         struct atl_error error = {0};
@@ -104,7 +105,7 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
             code = fn(worker, &error);
         if (code == ATL_OK)
             return code;
-        if (atl_clock_monotonic() - began > limit)
+        if (!atl_wait_pause(&wait))
             return atl_fail(err, code, NULL, "%s", error.text);
         if (!has_warned)
             atl_task_warn(worker->task, "a migration step failed, retrying: %s", error.text);
@@ -112,7 +113,5 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
         if (worker->hypervisor != NULL)
             worker->driver->close(worker->hypervisor); /* the connection may be broken */
         worker->hypervisor = NULL;
-        const struct timespec pause = {.tv_sec = 1};
-        (void)nanosleep(&pause, NULL); /* a signal only shortens the delay */
     }
 }

@@ -80,21 +80,18 @@ int64_t compute_bitmap_time(const char *name, const char *prefix)
     return dash != NULL && strncmp(name, prefix, strlen(prefix)) == 0 ? strtoll(dash + 1, NULL, 10) : -1;
 }
 
+enum compute_block_role compute_block_role_of(const char *driver)
+{
+    if (compute_list_has("raw,qcow2,vmdk,file,host_device", driver))
+        return COMPUTE_BLOCK_IMAGE;
+    if (compute_list_has("copy-before-write,copy-on-read,mirror_top,commit_top", driver))
+        return COMPUTE_BLOCK_FILTER;
+    return COMPUTE_BLOCK_UNKNOWN;
+}
+
 bool compute_bitmap_is_backup(const char *name)
 {
     return strncmp(name, BITMAP_PREFIX, strlen(BITMAP_PREFIX)) == 0 && strpbrk(name, "\"\\") == NULL;
-}
-
-char *compute_bitmap_copy_actions(const struct compute_bitmap_copy *copy, struct atl_arena *arena)
-{
-    return atl_arena_format(arena,
-                            "{\"actions\":[{\"type\":\"block-dirty-bitmap-add\",\"data\":{\"node\":\"%s\","
-                            "\"name\":\"%s\",\"granularity\":%d,\"persistent\":%s}},"
-                            "{\"type\":\"block-dirty-bitmap-merge\",\"data\":{\"node\":\"%s\","
-                            "\"target\":\"%s\",\"bitmaps\":[{\"node\":\"%s\",\"name\":\"%s\"}]}}]}",
-                            copy->to_node, copy->to, COMPUTE_BITMAP_GRANULARITY,
-                            copy->persistent ? "true" : "false", copy->to_node, copy->to, copy->from_node,
-                            copy->from);
 }
 
 /* --- restore --- */
