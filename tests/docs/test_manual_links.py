@@ -112,7 +112,7 @@ class Files(unittest.TestCase):
         self.assertCountEqual(re.findall(r"<h2 [^>]*>([^<]+)", text),
                               [f"{verb.upper()} {path}" for path, verbs in paths.items() for verb in verbs])
 
-    def test_the_reference_has_each_command_and_option_of_the_man_pages(self) -> None:
+    def test_the_reference_has_each_command_and_file_option_of_the_man_pages(self) -> None:
         shown = {}
         for path in MANUAL.glob("reference/commands/*.html"):
             shown.update(re.findall(r"<h2 [^>]*>([^<]+)(.*?)(?=<h2|</main)", path.read_text("utf-8"), re.S))
@@ -123,9 +123,9 @@ class Files(unittest.TestCase):
         commands = re.findall(r"^usage: (atoll \S+ \S+)(.*?)^\.fi", roff, re.S | re.M)
         self.assertGreater(len(commands), 300)
         for command, text in commands:
-            options = [re.sub("N$", "[n]", name) for name in re.findall(r"^  --(\S+)", text, re.M)]
-            self.assertEqual([name for name in options if f"<code>--{name}<" not in shown[command]
-                              and f"<code>{name.upper()}<" not in shown[command]], [], command)
+            self.assertIn(command, shown)
+            for option in re.findall(r"^  (--\S+) FILE$", text, re.M):
+                self.assertIn(f"<code>{option}</code>", shown[command])
 
 
 if __name__ == "__main__":

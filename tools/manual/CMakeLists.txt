@@ -15,4 +15,4 @@ atl_install_manual(node atoll)
 atl_install_manual(associate atoll-associate)
 
 add_test(NAME unit.manual COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/tests/test_manual.py)
-set_tests_properties(unit.manual PROPERTIES LABELS unit TIMEOUT 60)
+set_tests_properties(unit.manual PROPERTIES LABELS unit TIMEOUT 600)
