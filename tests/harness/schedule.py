@@ -42,6 +42,7 @@ LONG = {
     "api.gateway": LongTest(70, (GATEWAY + "http/", GATEWAY + "core/")),
     "api.gateway_load": LongTest(30, (GATEWAY + "http/", GATEWAY + "core/")),
     "api.gateway_site": LongTest(10, (GATEWAY,)),
+    "api.manual_browser": LongTest(40, ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c")),
     "clients.clients": LongTest(80, (GATEWAY + "http/", "proto/")),
     "clients.day": LongTest(200, ("tests/clients/", "proto/")),
     "web.web": LongTest(150, (GATEWAY + "web/", "tests/web/")),
