@@ -138,7 +138,7 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
     if (job->code != ATL_OK)
         return job->code;
     if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
-        job->driver->is_backup_server != storage_volume_is_snapshot(&job->volume))
+        job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, field, "a storage of type '%s' has no volume like '%s'",
                      job->storage->type_name, job->volume.name);

@@ -54,19 +54,19 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
 {
     const struct clone_op *op = copy->op;
     enum storage_format format = op->volume.format;
-    struct storage_mirror mirror = {.cancel = &copy->cancel,
-                                    .progress = &copy->progress,
-                                    .total_bytes = storage_mirror_measure(source->fd),
-                                    .limit_bytes_s = copy->limit_bytes_s};
+    struct storage_folder_copy folder_copy = {.cancel = &copy->cancel,
+                                              .progress = &copy->progress,
+                                              .total_bytes = storage_folder_copy_measure(source->fd),
+                                              .limit_bytes_s = copy->limit_bytes_s};
     if (source->base_fd >= 0)
-        mirror.total_bytes += storage_mirror_measure(source->base_fd);
+        folder_copy.total_bytes += storage_folder_copy_measure(source->base_fd);
     bool is_verbatim =
         format == copy->slot.volume.format && (format == STORAGE_RAW || format == STORAGE_SUBVOL);
     enum atl_code code = copy->driver->check_copy(copy->storage, is_verbatim ? source->fd : -1,
-                                                  mirror.total_bytes, &copy->err);
+                                                  folder_copy.total_bytes, &copy->err);
     if (code != ATL_OK)
         return code;
-    return is_verbatim ? storage_mirror(&mirror, source->fd, copy->slot.fd, &copy->err)
+    return is_verbatim ? storage_folder_copy(&folder_copy, source->fd, copy->slot.fd, &copy->err)
                        : convert_image(copy, source);
 }
 

@@ -13,9 +13,9 @@ struct snapshot_op { /* in the arena of the copy */
 static void run_action(struct storage_copy *copy)
 {
     const struct snapshot_op *op = copy->op;
-    struct storage_mirror mirror = {.cancel = &copy->cancel, .progress = &copy->progress};
+    struct storage_folder_copy folder_copy = {.cancel = &copy->cancel, .progress = &copy->progress};
     const struct storage_snapshot snapshot = {
-        .storage = copy->storage, .volume = &op->volume, .name = op->name, .mirror = &mirror};
+        .storage = copy->storage, .volume = &op->volume, .name = op->name, .folder_copy = &folder_copy};
     struct atl_error error = {0};
     enum atl_code code = copy->driver->activate(copy->storage, &error);
     if (code == ATL_OK && op->action == ROLL_BACK)

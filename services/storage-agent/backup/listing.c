@@ -24,7 +24,7 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
     if (info->protected)
         backup.mark = STORAGE_PROTECTED;
-    else if (!storage_volume_is_snapshot(volume) &&
+    else if (!storage_volume_is_store_backup(volume) &&
              !(atl_archive_name_parse(volume->file, &name) && name.standard))
         backup.mark = STORAGE_RENAMED;
     backups->items =

@@ -250,7 +250,7 @@ static bool parse_snapshot(const char *name, struct storage_volume *ret_volume)
     return true;
 }
 
-bool storage_volume_is_snapshot(const struct storage_volume *volume)
+bool storage_volume_is_store_backup(const struct storage_volume *volume)
 {
     return volume->format == STORAGE_PBS_VM || volume->format == STORAGE_PBS_CT;
 }

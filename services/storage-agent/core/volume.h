@@ -101,8 +101,8 @@ const char *storage_volume_to_text(const struct storage_volume *volume, struct a
 bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const char *file,
                             struct storage_volume *ret_volume);
 
-/* True for a snapshot in a backup store. Its `file` is its time. */
-bool storage_volume_is_snapshot(const struct storage_volume *volume);
+/* True for a backup in a backup store. Its `file` is its time. */
+bool storage_volume_is_store_backup(const struct storage_volume *volume);
 /* Return a backup's kind of guest ("qemu", "lxc"), and the format that the API shows ("vma.zst", "pbs-vm").
  */
 const char *storage_backup_kind(const struct storage_volume *volume);

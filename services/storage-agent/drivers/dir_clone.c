@@ -67,7 +67,7 @@ enum atl_code dir_check_copy(const struct storage_definition *storage, int sourc
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK || (source >= 0 && storage_mirror_has_reflinks(source, root)))
+    if (code != ATL_OK || (source >= 0 && storage_folder_copy_has_reflinks(source, root)))
         return code;
     return dir_check_space(storage, bytes, err);
 }

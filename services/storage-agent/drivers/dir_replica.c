@@ -336,7 +336,7 @@ static enum atl_code flatten_clone(const struct storage_replica *replica, int fo
     const int fds[] = {fd, base};
     const char *chain = chain_onto(source.base_format);
     const char *const argv[] = {"qemu-img", "rebase", "-q", "-b", "", chain, NULL};
-    code = dir_check_space(replica->storage, storage_mirror_measure(base) + SPARE_BYTES, err);
+    code = dir_check_space(replica->storage, storage_folder_copy_measure(base) + SPARE_BYTES, err);
     return code == ATL_OK
                ? storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, err)
                : code;

@@ -108,9 +108,9 @@ static enum atl_code start_draft(const struct storage_snapshot *snapshot, int fo
                                  const struct copy_names *names, struct atl_error *err)
 {
     enum atl_code code = remove_draft(folder, names, err);
-    snapshot->mirror->total_bytes = storage_mirror_measure(source);
-    if (code == ATL_OK && !storage_mirror_has_reflinks(source, folder))
-        code = dir_check_space(snapshot->storage, snapshot->mirror->total_bytes, err);
+    snapshot->folder_copy->total_bytes = storage_folder_copy_measure(source);
+    if (code == ATL_OK && !storage_folder_copy_has_reflinks(source, folder))
+        code = dir_check_space(snapshot->storage, snapshot->folder_copy->total_bytes, err);
     if (code != ATL_OK || snapshot->volume->format != STORAGE_SUBVOL)
         return code;
     if (mkdirat(folder, names->draft, 0700) < 0)
@@ -147,7 +147,7 @@ static enum atl_code take_copy(const struct storage_snapshot *snapshot, int fold
     if (code != ATL_OK)
         return code;
     if (!draft && fstatat(folder, names.stamp, &stamp, AT_SYMLINK_NOFOLLOW) == 0)
-        snapshot->mirror->copied_at = stamp.st_mtim.tv_sec;
+        snapshot->folder_copy->copied_at = stamp.st_mtim.tv_sec;
     else
         code = start_draft(snapshot, folder, source, &names, err);
     if (code != ATL_OK)
@@ -156,9 +156,10 @@ static enum atl_code take_copy(const struct storage_snapshot *snapshot, int fold
     if (target < 0)
         return dir_fail(err, "cannot open", names.draft);
     /* The guest is frozen during the second pass, so that pass does not sync the whole file system. */
-    snapshot->mirror->syncs = snapshot->mirror->copied_at != 0 && snapshot->volume->format == STORAGE_SUBVOL;
-    code = storage_mirror(snapshot->mirror, source, target, err);
-    if (code == ATL_OK && !snapshot->mirror->syncs)
+    snapshot->folder_copy->syncs =
+        snapshot->folder_copy->copied_at != 0 && snapshot->volume->format == STORAGE_SUBVOL;
+    code = storage_folder_copy(snapshot->folder_copy, source, target, err);
+    if (code == ATL_OK && !snapshot->folder_copy->syncs)
         code = sync_entry(target, snapshot->volume, err);
     if (code != ATL_OK)
         return code;
@@ -211,8 +212,8 @@ enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_
     ATL_CLOSE_AT_EXIT int target = open_entry(folder, snapshot->volume->file, snapshot->volume, O_RDWR);
     if (target < 0)
         return dir_fail(err, "cannot open", snapshot->volume->name);
-    snapshot->mirror->total_bytes = storage_mirror_measure(source);
-    code = storage_mirror(snapshot->mirror, source, target, err);
+    snapshot->folder_copy->total_bytes = storage_folder_copy_measure(source);
+    code = storage_folder_copy(snapshot->folder_copy, source, target, err);
     return code == ATL_OK ? sync_entry(target, snapshot->volume, err) : code;
 }
 

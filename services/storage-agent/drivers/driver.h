@@ -11,8 +11,8 @@
 #include "atoll/backup/v1/place.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
+#include "folder_copy.h"
 #include "io/fs.h"
-#include "mirror.h"
 
 void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
 
@@ -68,7 +68,7 @@ struct storage_snapshot {
     const struct storage_definition *storage;
     const struct storage_volume *volume;
     const char *name;
-    struct storage_mirror *mirror; /* cancellation and progress */
+    struct storage_folder_copy *folder_copy; /* cancellation and progress */
 };
 
 /* A volume that is open for a copy. The caller sets the descriptors to -1, and closes them in any case. */
@@ -85,7 +85,7 @@ struct storage_driver {
     const char *type;
     const struct storage_replica_driver *replicas; /* NULL: its volumes cannot be replicated */
     /*
-     * It asks a backup server and holds only snapshots (storage_volume_is_snapshot()). Such a driver lacks
+     * It asks a backup server and holds only backups (storage_volume_is_store_backup()). Such a driver lacks
      * the functions that create or change disks and files.
      */
     bool is_backup_server;

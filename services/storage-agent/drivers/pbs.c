@@ -172,7 +172,7 @@ static bool volume_of(const struct storage_definition *storage, const struct atl
 static enum atl_code snapshot_of(const struct storage_volume *volume, struct atl_pbs_snapshot *ret_snapshot,
                                  struct atl_error *err)
 {
-    if (!storage_volume_is_snapshot(volume) ||
+    if (!storage_volume_is_store_backup(volume) ||
         atl_pbs_snapshot_from_text(volume->name + strlen("backup/"), ret_snapshot, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", volume->storage,
                         volume->name);
@@ -241,7 +241,7 @@ static enum atl_code find_volume(const struct storage_definition *storage,
 {
     struct search search = {.name = volume->name, .info = ret_info};
     enum atl_code code = ATL_OK;
-    if (storage_volume_is_snapshot(volume))
+    if (storage_volume_is_store_backup(volume))
         code = pbs_list(storage, STORAGE_BACKUP, volume->vmid, match_volume, &search, err);
     if (code == ATL_OK && !search.found)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", storage->id, volume->name);

@@ -5,14 +5,14 @@
  * The source may change meanwhile and may be hostile: no link is followed and no mount point is crossed.
  * Nothing else may change the target. All functions block.
  */
-#ifndef STORAGE_MIRROR_H
-#define STORAGE_MIRROR_H
+#ifndef STORAGE_FOLDER_COPY_H
+#define STORAGE_FOLDER_COPY_H
 
 #include <stdatomic.h>
 
 #include "pure/error.h"
 
-struct storage_mirror {
+struct storage_folder_copy {
     const atomic_bool *cancel; /* may be NULL */
     atomic_uint *progress;     /* 0..10000 of total_bytes; may be NULL */
     uint64_t total_bytes;
@@ -27,17 +27,17 @@ struct storage_mirror {
 };
 
 /* from, to: both open files, or both open folders. Errors: ATL_E_LIMIT; ATL_E_CANCELLED; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_mirror(struct storage_mirror *mirror, int from, int to,
-                                            struct atl_error *err);
-/* Copies the content of a regular file; `to` is open for reading and writing. Errors: as above. */
-ATL_MUST_CHECK enum atl_code storage_mirror_data(struct storage_mirror *mirror, int from, int to,
+ATL_MUST_CHECK enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
                                                  struct atl_error *err);
+/* Copies the content of a regular file; `to` is open for reading and writing. Errors: as above. */
+ATL_MUST_CHECK enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from,
+                                                      int to, struct atl_error *err);
 /* Returns the disk space that a file or folder uses. Parts that cannot be read do not count. */
-uint64_t storage_mirror_measure(int fd);
+uint64_t storage_folder_copy_measure(int fd);
 /* Can files from the file system of `from` share their blocks with files in `folder`? */
-bool storage_mirror_has_reflinks(int from, int folder);
+bool storage_folder_copy_has_reflinks(int from, int folder);
 
 /* Converts errno to an error. name may be NULL. */
-enum atl_code storage_mirror_fail(struct atl_error *err, const char *name);
+enum atl_code storage_folder_copy_fail(struct atl_error *err, const char *name);
 
 #endif

@@ -1,5 +1,5 @@
-/* Copies a folder; see mirror.h. */
-#include "mirror.h"
+/* Copies a folder; see folder_copy.h. */
+#include "folder_copy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@
 enum { DEPTH_MAX = 128, ATTRIBUTE_MAX = 1 << 16, FD_PATH_MAX = 32 };
 
 struct tree_op {
-    struct storage_mirror *mirror;
+    struct storage_folder_copy *folder_copy;
     dev_t device;
     int target_root;
     void *links; /* tsearch() tree of struct hard_link */
@@ -47,7 +47,7 @@ struct item {
     struct stat st;
 };
 
-static enum atl_code mirror_folder(struct tree_op *op, const struct level *level, struct atl_error *err);
+static enum atl_code copy_folder(struct tree_op *op, const struct level *level, struct atl_error *err);
 
 static void fd_path(int fd, char ret_path[FD_PATH_MAX])
 {
@@ -100,7 +100,7 @@ static enum atl_code remove_entry(int folder, const char *name, struct atl_error
 {
     if (unlinkat(folder, name, 0) == 0 || errno == ENOENT)
         return ATL_OK;
-    return errno == EISDIR ? dir_remove_tree(folder, name, err) : storage_mirror_fail(err, name);
+    return errno == EISDIR ? dir_remove_tree(folder, name, err) : storage_folder_copy_fail(err, name);
 }
 
 static int by_inode(const void *a, const void *b)
@@ -127,11 +127,11 @@ static const char *find_link(struct tree_op *op, const struct level *level, cons
 
 static bool has_changed(const struct tree_op *op, const struct stat *st)
 {
-    return st->st_ctim.tv_sec >= op->mirror->copied_at;
+    return st->st_ctim.tv_sec >= op->folder_copy->copied_at;
 }
 
-static enum atl_code mirror_file(const struct tree_op *op, const struct level *level,
-                                 const struct item *entry, struct atl_error *err)
+static enum atl_code copy_file(const struct tree_op *op, const struct level *level, const struct item *entry,
+                               struct atl_error *err)
 {
     char path[FD_PATH_MAX];
     fd_path(entry->fd, path);
@@ -141,15 +141,15 @@ static enum atl_code mirror_file(const struct tree_op *op, const struct level *l
     ATL_CLOSE_AT_EXIT int to =
         from < 0 ? -1 : openat(level->to, entry->name, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (to < 0)
-        return storage_mirror_fail(err, entry->name);
-    enum atl_code code = storage_mirror_data(op->mirror, from, to, err);
-    if (code == ATL_OK && (!copy_metadata(op, from, to) || (op->mirror->syncs && fsync(to) < 0)))
-        return storage_mirror_fail(err, entry->name);
+        return storage_folder_copy_fail(err, entry->name);
+    enum atl_code code = storage_folder_copy_data(op->folder_copy, from, to, err);
+    if (code == ATL_OK && (!copy_metadata(op, from, to) || (op->folder_copy->syncs && fsync(to) < 0)))
+        return storage_folder_copy_fail(err, entry->name);
     return code;
 }
 
-static enum atl_code mirror_special(const struct tree_op *op, const struct level *level,
-                                    const struct item *entry, struct atl_error *err)
+static enum atl_code copy_special(const struct tree_op *op, const struct level *level,
+                                  const struct item *entry, struct atl_error *err)
 {
     int result = -1;
     if (S_ISLNK(entry->st.st_mode)) {
@@ -161,21 +161,21 @@ static enum atl_code mirror_special(const struct tree_op *op, const struct level
     }
     ATL_CLOSE_AT_EXIT int to =
         result < 0 ? -1 : openat(level->to, entry->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    return to >= 0 && copy_metadata(op, entry->fd, to) ? ATL_OK : storage_mirror_fail(err, entry->name);
+    return to >= 0 && copy_metadata(op, entry->fd, to) ? ATL_OK : storage_folder_copy_fail(err, entry->name);
 }
 
-static enum atl_code mirror_subfolder(struct tree_op *op, const struct level *level, const struct item *entry,
-                                      struct atl_error *err)
+static enum atl_code copy_subfolder(struct tree_op *op, const struct level *level, const struct item *entry,
+                                    struct atl_error *err)
 {
     if (level->depth >= DEPTH_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "folder '%s' is nested more than %d levels deep", entry->name,
                         DEPTH_MAX);
     if (mkdirat(level->to, entry->name, 0700) < 0 && errno != EEXIST)
-        return storage_mirror_fail(err, entry->name);
+        return storage_folder_copy_fail(err, entry->name);
     ATL_CLOSE_AT_EXIT int to =
         openat(level->to, entry->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (to < 0)
-        return storage_mirror_fail(err, entry->name);
+        return storage_folder_copy_fail(err, entry->name);
     if (entry->st.st_dev != op->device)
         return ATL_OK;
     ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", level->path, entry->name);
@@ -186,17 +186,17 @@ static enum atl_code mirror_subfolder(struct tree_op *op, const struct level *le
                                 .depth = level->depth + 1,
                                 .changed = changed,
                                 .replaced = level->replaced || (level->changed && changed)};
-    return mirror_folder(op, &below, err);
+    return copy_folder(op, &below, err);
 }
 
-static enum atl_code mirror_entry(struct tree_op *op, const struct level *level, const char *name,
-                                  struct atl_error *err)
+static enum atl_code copy_entry(struct tree_op *op, const struct level *level, const char *name,
+                                struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = openat(level->from, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     struct item entry = {.name = name, .fd = fd};
     struct stat old = {0};
     if (fd < 0 || fstat(fd, &entry.st) < 0)
-        return errno == ENOENT ? ATL_OK : storage_mirror_fail(err, name);
+        return errno == ENOENT ? ATL_OK : storage_folder_copy_fail(err, name);
     mode_t type = entry.st.st_mode & S_IFMT;
     bool same_type =
         fstatat(level->to, name, &old, AT_SYMLINK_NOFOLLOW) == 0 && (old.st_mode & S_IFMT) == type;
@@ -209,10 +209,10 @@ static enum atl_code mirror_entry(struct tree_op *op, const struct level *level,
         return code;
     if (link != NULL)
         return linkat(op->target_root, link, level->to, name, 0) == 0 ? ATL_OK
-                                                                      : storage_mirror_fail(err, name);
+                                                                      : storage_folder_copy_fail(err, name);
     if (type == S_IFDIR)
-        return mirror_subfolder(op, level, &entry, err);
-    return type == S_IFREG ? mirror_file(op, level, &entry, err) : mirror_special(op, level, &entry, err);
+        return copy_subfolder(op, level, &entry, err);
+    return type == S_IFREG ? copy_file(op, level, &entry, err) : copy_special(op, level, &entry, err);
 }
 
 /* --- folders --- */
@@ -224,7 +224,7 @@ static enum atl_code remove_if_gone(struct tree_op *op, const struct level *leve
     struct stat st;
     if (fstatat(level->from, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
         return ATL_OK;
-    return errno == ENOENT ? remove_entry(level->to, name, err) : storage_mirror_fail(err, name);
+    return errno == ENOENT ? remove_entry(level->to, name, err) : storage_folder_copy_fail(err, name);
 }
 
 typedef enum atl_code entry_fn(struct tree_op *op, const struct level *level, const char *name,
@@ -235,16 +235,16 @@ static enum atl_code each_entry(struct tree_op *op, const struct level *level, i
 {
     DIR *stream = dir_stream(folder);
     if (stream == NULL)
-        return errno == ENOENT ? ATL_OK : storage_mirror_fail(err, level->path);
+        return errno == ENOENT ? ATL_OK : storage_folder_copy_fail(err, level->path);
     enum atl_code code = ATL_OK;
     while (code == ATL_OK) {
         errno = 0;
         const struct dirent *entry = readdir(stream);
         if (entry == NULL) {
-            code = errno == 0 ? ATL_OK : storage_mirror_fail(err, level->path);
+            code = errno == 0 ? ATL_OK : storage_folder_copy_fail(err, level->path);
             break;
         }
-        if (op->mirror->cancel != NULL && atomic_load(op->mirror->cancel))
+        if (op->folder_copy->cancel != NULL && atomic_load(op->folder_copy->cancel))
             code = atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
         else if (!is_dot(entry->d_name))
             code = fn(op, level, entry->d_name, err);
@@ -253,13 +253,13 @@ static enum atl_code each_entry(struct tree_op *op, const struct level *level, i
     return code;
 }
 
-static enum atl_code mirror_folder(struct tree_op *op, const struct level *level, struct atl_error *err)
+static enum atl_code copy_folder(struct tree_op *op, const struct level *level, struct atl_error *err)
 {
     enum atl_code code = each_entry(op, level, level->to, remove_if_gone, err);
     if (code == ATL_OK)
-        code = each_entry(op, level, level->from, mirror_entry, err);
+        code = each_entry(op, level, level->from, copy_entry, err);
     if (code == ATL_OK && !copy_metadata(op, level->from, level->to))
-        return storage_mirror_fail(err, level->path);
+        return storage_folder_copy_fail(err, level->path);
     return code;
 }
 
@@ -268,18 +268,19 @@ static void keep_node(void *link)
     (void)link; /* it lives in the arena */
 }
 
-enum atl_code storage_mirror(struct storage_mirror *mirror, int from, int to, struct atl_error *err)
+enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
+                                  struct atl_error *err)
 {
     struct stat st;
     if (fstat(from, &st) < 0)
-        return storage_mirror_fail(err, NULL);
+        return storage_folder_copy_fail(err, NULL);
     if (!S_ISDIR(st.st_mode))
-        return storage_mirror_data(mirror, from, to, err);
-    struct tree_op op = {.mirror = mirror, .device = st.st_dev, .target_root = to};
+        return storage_folder_copy_data(folder_copy, from, to, err);
+    struct tree_op op = {.folder_copy = folder_copy, .device = st.st_dev, .target_root = to};
     op.names = atl_arena_alloc(&op.arena, ATTRIBUTE_MAX);
     op.value = atl_arena_alloc(&op.arena, ATTRIBUTE_MAX);
     const struct level root = {.from = from, .to = to, .path = ".", .changed = has_changed(&op, &st)};
-    enum atl_code code = mirror_folder(&op, &root, err);
+    enum atl_code code = copy_folder(&op, &root, err);
     tdestroy(op.links, keep_node);
     atl_arena_done(&op.arena);
     return code;
@@ -306,7 +307,7 @@ static uint64_t measure_folder(int folder, dev_t device, unsigned int depth)
     return bytes;
 }
 
-uint64_t storage_mirror_measure(int fd)
+uint64_t storage_folder_copy_measure(int fd)
 {
     struct stat st;
     if (fstat(fd, &st) < 0)

@@ -1,4 +1,4 @@
-/* Copies the content of a file; see mirror.h. */
+/* Copies the content of a file; see folder_copy.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -8,29 +8,29 @@
 #include <unistd.h>
 
 #include "core/volume_chunk.h"
+#include "folder_copy.h"
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "mirror.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
 
 struct data_op {
-    struct storage_mirror *mirror;
+    struct storage_folder_copy *folder_copy;
     int from;
     int to;
     off_t old_size; /* of the target; there is nothing to compare beyond it */
     uint8_t *blocks;
 };
 
-enum atl_code storage_mirror_fail(struct atl_error *err, const char *name)
+enum atl_code storage_folder_copy_fail(struct atl_error *err, const char *name)
 {
     enum atl_code code = errno == ENOSPC || errno == EDQUOT ? ATL_E_LIMIT : ATL_E_IO;
     return atl_fail(err, code, NULL, "cannot copy '%s': %s", name != NULL ? name : "the data",
                     strerror(errno));
 }
 
-bool storage_mirror_has_reflinks(int from, int folder)
+bool storage_folder_copy_has_reflinks(int from, int folder)
 {
     struct stat source;
     struct stat target;
@@ -41,17 +41,17 @@ bool storage_mirror_has_reflinks(int from, int folder)
     return one >= 0 && other >= 0 && write(one, "x", 1) == 1 && ioctl(other, FICLONE, one) == 0;
 }
 
-static enum atl_code advance(struct storage_mirror *mirror, uint64_t bytes, struct atl_error *err)
+static enum atl_code advance(struct storage_folder_copy *folder_copy, uint64_t bytes, struct atl_error *err)
 {
-    if (mirror->started_at == 0)
-        mirror->started_at = atl_clock_monotonic();
-    mirror->done_bytes += bytes;
-    if (mirror->progress != NULL && mirror->done_bytes < mirror->total_bytes)
-        atomic_store(mirror->progress,
-                     (unsigned int)(10000.0 * (double)mirror->done_bytes / (double)mirror->total_bytes));
-    atl_ns delay = storage_volume_chunk_delay(mirror->done_bytes, mirror->limit_bytes_s,
-                                              atl_clock_monotonic() - mirror->started_at);
-    return atl_wait_sleep(delay, mirror->cancel)
+    if (folder_copy->started_at == 0)
+        folder_copy->started_at = atl_clock_monotonic();
+    folder_copy->done_bytes += bytes;
+    if (folder_copy->progress != NULL && folder_copy->done_bytes < folder_copy->total_bytes)
+        atomic_store(folder_copy->progress, (unsigned int)(10000.0 * (double)folder_copy->done_bytes /
+                                                           (double)folder_copy->total_bytes));
+    atl_ns delay = storage_volume_chunk_delay(folder_copy->done_bytes, folder_copy->limit_bytes_s,
+                                              atl_clock_monotonic() - folder_copy->started_at);
+    return atl_wait_sleep(delay, folder_copy->cancel)
                ? ATL_OK
                : atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
 }
@@ -71,14 +71,14 @@ static enum atl_code copy_range(const struct data_op *op, off_t at, off_t end, s
         ssize_t got =
             pread(op->from, op->blocks, end - at < BLOCK_BYTES ? (size_t)(end - at) : BLOCK_BYTES, at);
         if (got <= 0) /* 0: the source has shrunk */
-            return got == 0 ? ATL_OK : storage_mirror_fail(err, NULL);
+            return got == 0 ? ATL_OK : storage_folder_copy_fail(err, NULL);
         errno = ENOSPC; /* the cause of a short write */
         if (block_differs(op, at, (size_t)got) && pwrite(op->to, op->blocks, (size_t)got, at) != got)
-            return storage_mirror_fail(err, NULL);
+            return storage_folder_copy_fail(err, NULL);
         if (got == BLOCK_BYTES) /* a hint that shortens the final sync */
             (void)sync_file_range(op->to, at, got, SYNC_FILE_RANGE_WRITE);
         at += got;
-        code = advance(op->mirror, (uint64_t)got, err);
+        code = advance(op->folder_copy, (uint64_t)got, err);
     }
     return code;
 }
@@ -91,22 +91,23 @@ static enum atl_code copy_hole(const struct data_op *op, off_t at, off_t end, st
     return copy_range(op, at, end, err);
 }
 
-enum atl_code storage_mirror_data(struct storage_mirror *mirror, int from, int to, struct atl_error *err)
+enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from, int to,
+                                       struct atl_error *err)
 {
     struct stat source;
     struct stat target;
     if (fstat(from, &source) < 0 || fstat(to, &target) < 0 || ftruncate(to, source.st_size) < 0)
-        return storage_mirror_fail(err, NULL);
+        return storage_folder_copy_fail(err, NULL);
     if (source.st_size == 0 || ioctl(to, FICLONE, from) == 0)
-        return advance(mirror, 0, err);
+        return advance(folder_copy, 0, err);
     ATL_FREE_AT_EXIT uint8_t *blocks = atl_realloc(NULL, (size_t)2 * BLOCK_BYTES);
     const struct data_op op = {
-        .mirror = mirror, .from = from, .to = to, .old_size = target.st_size, .blocks = blocks};
+        .folder_copy = folder_copy, .from = from, .to = to, .old_size = target.st_size, .blocks = blocks};
     enum atl_code code = ATL_OK;
     for (off_t at = 0; code == ATL_OK && at < source.st_size;) {
         off_t data = lseek(from, at, SEEK_DATA);
         if (data < 0 && errno != ENXIO)
-            return storage_mirror_fail(err, NULL);
+            return storage_folder_copy_fail(err, NULL);
         if (data < 0 || data > source.st_size)
             data = source.st_size;
         off_t hole = lseek(from, data, SEEK_HOLE);
