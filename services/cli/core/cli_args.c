@@ -314,10 +314,13 @@ static enum atl_code add_fixed_params(struct reader *r)
 static enum atl_code read_word(struct reader *r, const char *word)
 {
     struct cli_args *args = r->args;
+    if (args->noun == NULL && strcmp(word, "help") == 0) {
+        args->help = true;
+        return ATL_OK;
+    }
     if (args->noun == NULL) {
         args->noun = word;
-        if (strcmp(word, "api") != 0 && strcmp(word, "help") != 0 &&
-            cli_commands_find(r->commands, word, NULL) == NULL)
+        if (strcmp(word, "api") != 0 && cli_commands_find(r->commands, word, NULL) == NULL)
             return atl_fail(r->err, ATL_E_INVALID, NULL, "unknown command '%s'; see atoll --help", word);
         return ATL_OK;
     }

@@ -302,6 +302,33 @@ int cli_exit_code(enum atl_code code)
     }
 }
 
+/* Counts the options from `count` on, and stores them if `fields` is not NULL. */
+static size_t collect_options(const struct atl_message *message, const struct atl_field **fields,
+                              size_t count)
+{
+    for (uint32_t i = 0; i < message->count; i++) {
+        const struct atl_field *field = &message->fields[i];
+        if (field->flags & (ATL_F_PATH | ATL_F_NOT_IMPLEMENTED))
+            continue;
+        if (field->flags & ATL_F_INLINE) {
+            count = collect_options(field->sub, fields, count);
+            continue;
+        }
+        if (fields != NULL)
+            fields[count] = field;
+        count++;
+    }
+    return count;
+}
+
+const struct atl_field **cli_option_fields(const struct atl_rpc *rpc, struct atl_arena *arena)
+{
+    const struct atl_field **fields =
+        atl_arena_array(arena, const struct atl_field *, collect_options(rpc->input, NULL, 0) + 1);
+    (void)collect_options(rpc->input, fields, 0);
+    return fields;
+}
+
 const struct cli_file_option *cli_file_options(const struct cli_command *command)
 {
     static const struct cli_file_option none[] = {{0}};

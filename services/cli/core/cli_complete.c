@@ -13,17 +13,12 @@ void cli_offer(struct atl_buf *out, const char *word, const char *typed)
 static void offer_options(const struct cli_command *command, const char *typed, struct atl_buf *out)
 {
     char option[ATL_FIELD_MAX + 8];
-    const struct atl_message *input = command->rpc->input;
-    for (uint32_t i = 0; command->shortcut == NULL && i < input->count; i++) {
-        const struct atl_message *from = input->fields[i].flags & ATL_F_INLINE ? input->fields[i].sub : NULL;
-        for (uint32_t j = 0; j < (from != NULL ? from->count : 1); j++) {
-            const struct atl_field *field = from != NULL ? &from->fields[j] : &input->fields[i];
-            if (field->flags & (ATL_F_PATH | ATL_F_NOT_IMPLEMENTED))
-                continue;
-            (void)snprintf(option, sizeof option, "--%s%s", field->name,
-                           field->flags & ATL_F_NUMBERED ? "0" : "");
-            cli_offer(out, option, typed);
-        }
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const struct atl_field **field = cli_option_fields(command->rpc, &arena);
+         command->shortcut == NULL && *field != NULL; field++) {
+        (void)snprintf(option, sizeof option, "--%s%s", (*field)->name,
+                       (*field)->flags & ATL_F_NUMBERED ? "0" : "");
+        cli_offer(out, option, typed);
     }
     for (const struct cli_file_option *file = cli_file_options(command); file->name != NULL; file++) {
         (void)snprintf(option, sizeof option, "--%s", file->name);

@@ -51,6 +51,9 @@ const struct cli_command *cli_commands_match(const struct cli_commands *commands
                                              const char *path, struct atl_arena *arena,
                                              struct atl_param *params, size_t *count);
 
+/* Returns the fields of a request that are options, with those of inlined messages. NULL ends the list. */
+const struct atl_field **cli_option_fields(const struct atl_rpc *rpc, struct atl_arena *arena);
+
 /* An option that names a local file. atoll handles it and does not send it. */
 struct cli_file_option {
     const char *name;

@@ -155,19 +155,12 @@ static void help_field(const struct atl_field *field, struct atl_buf *out)
 static void help_options(const struct cli_command *command, struct atl_buf *out)
 {
     const struct atl_rpc *rpc = command->rpc;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf options = {0};
     bool reads_text = false;
-    for (uint32_t i = 0; i < rpc->input->count; i++) {
-        const struct atl_field *outer = &rpc->input->fields[i];
-        bool is_inline = (outer->flags & ATL_F_INLINE) != 0; /* inlined messages do not nest */
-        const struct atl_field *fields = is_inline ? outer->sub->fields : outer;
-        uint32_t count = is_inline ? outer->sub->count : 1;
-        for (uint32_t j = 0; j < count; j++) {
-            if (fields[j].flags & (ATL_F_PATH | ATL_F_NOT_IMPLEMENTED))
-                continue;
-            help_field(&fields[j], &options);
-            reads_text = reads_text || cli_option_reads_text(rpc, &fields[j]);
-        }
+    for (const struct atl_field **field = cli_option_fields(rpc, &arena); *field != NULL; field++) {
+        help_field(*field, &options);
+        reads_text = reads_text || cli_option_reads_text(rpc, *field);
     }
     for (const struct cli_file_option *option = cli_file_options(command); option->name != NULL; option++)
         atl_buf_printf(&options, "  --%s FILE\n        %s\n", option->name, option->summary);
@@ -212,7 +205,7 @@ void cli_help(const struct cli_commands *commands, const char *noun, const struc
 {
     if (command != NULL)
         help_command(command, out);
-    else if (noun != NULL && strcmp(noun, "help") != 0)
+    else if (noun != NULL)
         help_noun(commands, noun, out);
     else
         help_all(commands, out);

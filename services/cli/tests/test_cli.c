@@ -572,6 +572,11 @@ static void help_mentions_options_and_files_only_where_they_apply(void **state)
     cli_help(&f->commands, NULL, cli_commands_find(&f->commands, "ct", "set"), &text);
     const char *note = strstr(text.data, "@FILE");
     assert_true(note != NULL && strstr(note + 1, "@FILE") == NULL);
+    assert_atl_ok(PARSE(f, "help", "backup", "create"), &f->err); /* its request inlines messages twice */
+    assert_true(f->args.help);
+    cli_help(&f->commands, f->args.noun, f->args.command, &text);
+    assert_non_null(strstr(text.data, "\n  --mode "));
+    assert_null(strstr(text.data, "--options"));
 }
 
 int main(void)
