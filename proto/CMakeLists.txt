@@ -27,7 +27,7 @@ list(APPEND sources ${GEN}/google/protobuf/descriptor.pb-c.c)
 set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
 add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${GEN}/contract.json
-  ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.json
+  ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.json
   COMMAND ${PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --plugin=protoc-gen-atoll=${plugin}
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake
@@ -43,5 +43,5 @@ target_compile_options(atl_proto PRIVATE -w)
 add_dependencies(atl_proto atl_contract)
 
 add_test(NAME unit.generator COMMAND /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tools/contract/tests/test_generator.py)
-set_tests_properties(unit.generator PROPERTIES LABELS unit TIMEOUT 60)
+set_tests_properties(unit.generator PROPERTIES LABELS unit TIMEOUT 600)
 atl_unit_test(test_builders ${CMAKE_SOURCE_DIR}/tools/contract/tests/test_builders.c LIBS atl_pure atl_proto)

@@ -152,22 +152,18 @@ static void help_field(const struct atl_field *field, struct atl_buf *out)
         help_keys(property_of(field), out);
 }
 
-static void help_options(const struct atl_rpc *rpc, struct atl_buf *out)
+static void help_options(const struct cli_command *command, struct atl_buf *out)
 {
+    const struct atl_rpc *rpc = command->rpc;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf options = {0};
     bool reads_text = false;
-    for (uint32_t i = 0; i < rpc->input->count; i++) {
-        const struct atl_field *outer = &rpc->input->fields[i];
-        bool is_inline = (outer->flags & ATL_F_INLINE) != 0; /* inlined messages do not nest */
-        const struct atl_field *fields = is_inline ? outer->sub->fields : outer;
-        uint32_t count = is_inline ? outer->sub->count : 1;
-        for (uint32_t j = 0; j < count; j++) {
-            if (fields[j].flags & (ATL_F_PATH | ATL_F_NOT_IMPLEMENTED))
-                continue;
-            help_field(&fields[j], &options);
-            reads_text = reads_text || cli_option_reads_text(rpc, &fields[j]);
-        }
+    for (const struct atl_field **field = cli_option_fields(rpc, &arena); *field != NULL; field++) {
+        help_field(*field, &options);
+        reads_text = reads_text || cli_option_reads_text(rpc, *field);
     }
+    for (const struct cli_file_option *option = cli_file_options(command); option->name != NULL; option++)
+        atl_buf_printf(&options, "  --%s FILE\n        %s\n", option->name, option->summary);
     if (options.length > 0)
         atl_buf_printf(out, "\nOptions:\n%s", options.data);
     if (reads_text)
@@ -198,7 +194,7 @@ static void help_command(const struct cli_command *command, struct atl_buf *out)
     atl_buf_text(out, " [--option value ...]\n");
     if (rpc->summary != NULL)
         atl_buf_printf(out, "\n%s\n", rpc->summary);
-    help_options(rpc, out);
+    help_options(command, out);
     static const char *const verbs[] = {"get", "create", "set", "delete"};
     if (rpc->path != NULL)
         atl_buf_printf(out, "\nThe same as: atoll api %s %s\n", verbs[rpc->verb], rpc->path);
@@ -209,7 +205,7 @@ void cli_help(const struct cli_commands *commands, const char *noun, const struc
 {
     if (command != NULL)
         help_command(command, out);
-    else if (noun != NULL && strcmp(noun, "help") != 0)
+    else if (noun != NULL)
         help_noun(commands, noun, out);
     else
         help_all(commands, out);

@@ -6,10 +6,9 @@
 #define COMPUTE_REPLICA_REPLICA_H
 
 #include "core/replica/plan.h"
-#include "ct/replica_hooks.h"
 #include "io/block_digest.h"
-#include "move/replica_hooks.h"
 #include "pure/replica_record.h"
+#include "replica/hooks.h"
 #include "replica/image.h"
 
 struct compute_module;
@@ -36,9 +35,6 @@ ATL_MUST_CHECK enum atl_code compute_replica_lock(struct compute_guest_task *gue
 ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_guest_task *guest,
                                                    enum compute_replica_lock lock, atl_ns patience,
                                                    struct atl_error *err);
-
-/* Does nothing in a stopped task. */
-void compute_replica_sleep(const struct compute_guest_task *guest, atl_ns time);
 
 /* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
 enum compute_replica_phase {
@@ -186,30 +182,6 @@ ATL_MUST_CHECK enum atl_code compute_replica_discard(struct compute_guest_task *
 /* After the handover: makes this node's volumes with the ids and generations of `moved` the replica. */
 void compute_replica_leave(struct compute_guest_task *guest, const char *target,
                            const Atoll__Replication__V1__Replica *moved);
-
-/* --- monitor.c: QMP, with the guest's QEMU or, for a stopped guest, with qemu-storage-daemon --- */
-
-struct json_object;
-
-struct compute_replica_monitor {
-    struct compute_vm_task *worker;
-    struct atl_process *daemon;
-    bool daemon_ended;
-    int socket; /* to the daemon; -1: the guest runs */
-    struct atl_buf input;
-    struct json_object *answer;
-};
-
-/* Close the monitor in any case. */
-ATL_MUST_CHECK enum atl_code compute_replica_open_monitor(struct compute_replica_monitor *monitor,
-                                                          struct compute_vm_task *worker, bool running,
-                                                          struct atl_error *err);
-/* Waits until the daemon has closed its images. */
-void compute_replica_close_monitor(struct compute_replica_monitor *monitor);
-/* arguments: a JSON object. *ret_value (may be NULL) is borrowed until the next command. */
-ATL_MUST_CHECK enum atl_code compute_replica_command(struct compute_replica_monitor *monitor,
-                                                     const char *command, const char *arguments,
-                                                     struct json_object **ret_value, struct atl_error *err);
 
 /* The tasks. */
 atl_task_fn compute_replica_task_run, compute_replica_task_clean, compute_replica_task_adopt,

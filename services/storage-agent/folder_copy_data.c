@@ -1,0 +1,122 @@
+/* Copies the content of a file; see folder_copy.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/volume_chunk.h"
+#include "folder_copy.h"
+#include "io/fs.h"
+#include "io/loop.h"
+#include "io/wait.h"
+
+enum { BLOCK_BYTES = 1 << 20 };
+
+struct data_op {
+    struct storage_folder_copy *folder_copy;
+    int from;
+    int to;
+    off_t old_size; /* of the target; there is nothing to compare beyond it */
+    uint8_t *blocks;
+};
+
+enum atl_code storage_folder_copy_fail(struct atl_error *err, const char *name)
+{
+    enum atl_code code = errno == ENOSPC || errno == EDQUOT ? ATL_E_LIMIT : ATL_E_IO;
+    return atl_fail(err, code, NULL, "cannot copy '%s': %s", name != NULL ? name : "the data",
+                    strerror(errno));
+}
+
+bool storage_folder_copy_has_reflinks(int from, int folder)
+{
+    struct stat source;
+    struct stat target;
+    if (fstat(from, &source) < 0 || fstat(folder, &target) < 0 || source.st_dev != target.st_dev)
+        return false;
+    ATL_CLOSE_AT_EXIT int one = openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    ATL_CLOSE_AT_EXIT int other = openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    return one >= 0 && other >= 0 && write(one, "x", 1) == 1 && ioctl(other, FICLONE, one) == 0;
+}
+
+static enum atl_code advance(struct storage_folder_copy *folder_copy, uint64_t bytes, struct atl_error *err)
+{
+    if (folder_copy->started_at == 0)
+        folder_copy->started_at = atl_clock_monotonic();
+    folder_copy->done_bytes += bytes;
+    if (folder_copy->progress != NULL && folder_copy->done_bytes < folder_copy->total_bytes)
+        atomic_store(folder_copy->progress, (unsigned int)(10000.0 * (double)folder_copy->done_bytes /
+                                                           (double)folder_copy->total_bytes));
+    atl_ns delay = storage_volume_chunk_delay(folder_copy->done_bytes, folder_copy->limit_bytes_s,
+                                              atl_clock_monotonic() - folder_copy->started_at);
+    return atl_wait_sleep(delay, folder_copy->cancel)
+               ? ATL_OK
+               : atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
+}
+
+static bool block_differs(const struct data_op *op, off_t at, size_t size)
+{
+    uint8_t *old = op->blocks + BLOCK_BYTES;
+    if (at >= op->old_size)
+        return op->blocks[0] != 0 || memcmp(op->blocks, op->blocks + 1, size - 1) != 0;
+    return pread(op->to, old, size, at) != (ssize_t)size || memcmp(op->blocks, old, size) != 0;
+}
+
+static enum atl_code copy_range(const struct data_op *op, off_t at, off_t end, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    while (code == ATL_OK && at < end) {
+        ssize_t got =
+            pread(op->from, op->blocks, end - at < BLOCK_BYTES ? (size_t)(end - at) : BLOCK_BYTES, at);
+        if (got <= 0) /* 0: the source has shrunk */
+            return got == 0 ? ATL_OK : storage_folder_copy_fail(err, NULL);
+        errno = ENOSPC; /* the cause of a short write */
+        if (block_differs(op, at, (size_t)got) && pwrite(op->to, op->blocks, (size_t)got, at) != got)
+            return storage_folder_copy_fail(err, NULL);
+        if (got == BLOCK_BYTES) /* a hint that shortens the final sync */
+            (void)sync_file_range(op->to, at, got, SYNC_FILE_RANGE_WRITE);
+        at += got;
+        code = advance(op->folder_copy, (uint64_t)got, err);
+    }
+    return code;
+}
+
+static enum atl_code copy_hole(const struct data_op *op, off_t at, off_t end, struct atl_error *err)
+{
+    if (at >= end || at >= op->old_size ||
+        fallocate(op->to, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, end - at) == 0)
+        return ATL_OK;
+    return copy_range(op, at, end, err);
+}
+
+enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from, int to,
+                                       struct atl_error *err)
+{
+    struct stat source;
+    struct stat target;
+    if (fstat(from, &source) < 0 || fstat(to, &target) < 0 || ftruncate(to, source.st_size) < 0)
+        return storage_folder_copy_fail(err, NULL);
+    if (source.st_size == 0 || ioctl(to, FICLONE, from) == 0)
+        return advance(folder_copy, 0, err);
+    ATL_FREE_AT_EXIT uint8_t *blocks = atl_realloc(NULL, (size_t)2 * BLOCK_BYTES);
+    const struct data_op op = {
+        .folder_copy = folder_copy, .from = from, .to = to, .old_size = target.st_size, .blocks = blocks};
+    enum atl_code code = ATL_OK;
+    for (off_t at = 0; code == ATL_OK && at < source.st_size;) {
+        off_t data = lseek(from, at, SEEK_DATA);
+        if (data < 0 && errno != ENXIO)
+            return storage_folder_copy_fail(err, NULL);
+        if (data < 0 || data > source.st_size)
+            data = source.st_size;
+        off_t hole = lseek(from, data, SEEK_HOLE);
+        if (hole <= data || hole > source.st_size)
+            hole = source.st_size;
+        code = copy_hole(&op, at, data, err);
+        if (code == ATL_OK)
+            code = copy_range(&op, data, hole, err);
+        at = hole;
+    }
+    return code;
+}
