@@ -137,9 +137,9 @@ static enum atl_code libvirt_open(const struct compute_driver_options *options, 
     }
     if (libvirt->watch) {
         libvirt->timer_id = virEventAddTimeout(-1, on_timer, NULL, NULL);
-        libvirt->lifecycle_id =
-            virConnectDomainEventRegisterAny(libvirt->connection, NULL, VIR_DOMAIN_EVENT_ID_LIFECYCLE,
-                                             VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), libvirt, NULL);
+        libvirt->lifecycle_id = virConnectDomainEventRegisterAny(
+            libvirt->connection, NULL, VIR_DOMAIN_EVENT_ID_LIFECYCLE,
+            VIR_DOMAIN_EVENT_CALLBACK((void (*)(void))on_lifecycle), libvirt, NULL);
         (void)virConnectSetKeepAlive(libvirt->connection, 2, 3); /* not on every transport */
     }
     *ret_self = libvirt;

@@ -83,7 +83,7 @@ static_assert(CONFIG_CRASH_MOVE_SWITCHED - CONFIG_CRASH_MOVE_CLEANED == CONFIG_M
 
 static bool on_step(enum config_move_step step, void *user)
 {
-    config_crash_at(user, (enum config_crash_point)(CONFIG_CRASH_MOVE_CLEANED + step));
+    config_crash_at(user, (enum config_crash_point)(CONFIG_CRASH_MOVE_CLEANED + (int)step));
     return true;
 }
 

@@ -204,7 +204,7 @@ static enum atl_code sweep(struct collection *collection, struct atl_error *err)
     const struct backup_store *store = collection->store;
     enum atl_code code = ATL_OK;
     for (unsigned int prefix = 0; code == ATL_OK && prefix < BACKUP_CHUNK_PREFIXES; prefix++) {
-        code = backup_work_progress(collection->work, 0.5 + 0.5 * prefix / BACKUP_CHUNK_PREFIXES,
+        code = backup_work_progress(collection->work, 0.5 + 0.5 * prefix / (double)BACKUP_CHUNK_PREFIXES,
                                     "removing unused chunks", err);
         if (code == ATL_OK)
             code = store->driver->list(store->chunks, prefix, on_chunk, collection, err);

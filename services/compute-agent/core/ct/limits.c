@@ -115,8 +115,8 @@ static void cpu_limits(const Atoll__Lxc__V1__Config *config, const struct comput
                        struct atl_arena *arena, struct compute_ct_limit *limits, size_t *count)
 {
     double cores = config->has_cpulimit ? config->cpulimit : 0;
-    cores = cores < COMPUTE_CPU_LIMIT_MAX ? cores : COMPUTE_CPU_LIMIT_MAX;
-    int64_t quota = cores > 0 ? (int64_t)(cores * COMPUTE_CPU_PERIOD_US + 0.5) : -1;
+    cores = cores < (double)COMPUTE_CPU_LIMIT_MAX ? cores : (double)COMPUTE_CPU_LIMIT_MAX;
+    int64_t quota = cores > 0 ? (int64_t)(cores * (double)COMPUTE_CPU_PERIOD_US + 0.5) : -1;
     if (quota >= 0 && quota < 1000)
         quota = 1000; /* the kernel's minimum */
     uint32_t weight = compute_ct_cpu_weight(config, host_info->cgroup_version);

@@ -412,8 +412,9 @@ static void apply_phase(struct config_rotate *rotate, const struct config_rotati
     bool applied = action->kind == CONFIG_ROTATE_REPORT;
     bool needs_restart = action->needs_restart || (applied && now->phase != CONFIG_ROTATION_USE);
     enum atl_code code = applied ? ATL_OK : config_secrets_apply(&cluster->node_files, now->phase, &error);
-    config_crash_at(&cluster->node_files, (enum config_crash_point)(CONFIG_CRASH_ROTATE_SPREAD + now->phase -
-                                                                    CONFIG_ROTATION_SPREAD));
+    config_crash_at(
+        &cluster->node_files,
+        (enum config_crash_point)(CONFIG_CRASH_ROTATE_SPREAD + (int)now->phase - CONFIG_ROTATION_SPREAD));
     if (code == ATL_OK)
         code = reload_seal_key(cluster, &error);
     if (code == ATL_OK && now->phase == CONFIG_ROTATION_DROP)

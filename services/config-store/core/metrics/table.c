@@ -117,7 +117,7 @@ void config_value_write(struct atl_buf *out, double value)
     enum { SCALE = 1000000 };
     atl_assert(config_value_known(value));
     uint64_t whole = (uint64_t)value;
-    uint32_t fraction = (uint32_t)((value - (double)whole) * SCALE + 0.5);
+    uint32_t fraction = (uint32_t)((value - (double)whole) * (double)SCALE + 0.5);
     atl_buf_uint(out, whole + fraction / SCALE);
     fraction %= SCALE;
     char digits[8] = ".";
