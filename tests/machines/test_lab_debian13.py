@@ -63,8 +63,8 @@ class Confined(unittest.TestCase):
 
     def test_2_the_running_vm_is_backed_up(self) -> None:
         self.first.run(f"vzdump {VM} --storage local", timeout=LIMIT_S)
-        archive, = self.lab.rest(self.first).get("/nodes/l1/storage/local/content", content="backup")
-        self.first.run(f"qmrestore {archive['volid']} {COPY} --unique 1", timeout=LIMIT_S)
+        archive = self.first.run("atoll storage content local --content backup | grep -o 'local:backup/[^\"]*'").strip()
+        self.first.run(f"qmrestore {archive} {COPY} --unique 1", timeout=LIMIT_S)
         self.assertEqual(sums(self.first, COPY), self.expected)
 
     def test_3_a_vm_may_open_the_kept_firmware(self) -> None:
