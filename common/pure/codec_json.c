@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "pure/codec_fields.h"
+#include "pure/json_strict.h"
 #include "pure/nul_list.h"
 #include "pure/utf8.h"
 
@@ -99,9 +100,9 @@ static const char *parse_json(const char *text, size_t length, json_object **ret
         return walk.wrong;
     struct json_tokener *tokener = json_tokener_new_ex(ATL_CODEC_DEPTH_MAX);
     atl_assert(tokener != NULL);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
-    json_object *object = json_tokener_parse_ex(tokener, text, (int)length);
-    enum json_tokener_error error = json_tokener_get_error(tokener);
+    const struct atl_json_parsed parsed = atl_json_parse_strict(tokener, 0, text, length);
+    json_object *object = parsed.object;
+    enum json_tokener_error error = parsed.error;
     if (error == json_tokener_continue) { /* a bare number ends only where the text does */
         object = json_tokener_parse_ex(tokener, "\0", 1);
         error = json_tokener_get_error(tokener);
@@ -394,4 +395,30 @@ enum atl_code atl_json_decode(const struct atl_message *table, const char *text,
         return atl_fail(err, ATL_E_INVALID, errors.items[0].field, "%s", errors.items[0].text);
     *ret_message = message;
     return ATL_OK;
+}
+
+/* The strict mode of json-c 0.18 takes bytes above 127 for control characters, so they pass without that
+ * mode. */
+struct atl_json_parsed atl_json_parse_strict(struct json_tokener *tokener, int flags, const char *text,
+                                             size_t length)
+{
+    struct atl_json_parsed parsed = {.error = json_tokener_continue};
+    size_t at = 0;
+    bool is_high = false;
+    json_tokener_set_flags(tokener, flags | JSON_TOKENER_STRICT);
+    while (at < length && parsed.error == json_tokener_continue) {
+        size_t begin = at;
+        is_high = (unsigned char)text[at] > 127;
+        while (at < length && ((unsigned char)text[at] > 127) == is_high)
+            at++;
+        json_tokener_set_flags(tokener, is_high ? flags : flags | JSON_TOKENER_STRICT);
+        parsed.object = json_tokener_parse_ex(tokener, text + begin, (int)(at - begin));
+        parsed.error = json_tokener_get_error(tokener);
+        parsed.end = begin + json_tokener_get_parse_end(tokener);
+    }
+    json_tokener_set_flags(tokener, flags | JSON_TOKENER_STRICT);
+    if (parsed.error != json_tokener_success || (at == length && !is_high))
+        return parsed;
+    (void)json_object_put(parsed.object); /* such bytes follow the value */
+    return (struct atl_json_parsed){.error = json_tokener_error_parse_unexpected, .end = parsed.end};
 }

@@ -4,6 +4,8 @@
 #include <limits.h>
 #include <string.h>
 
+#include "pure/json_strict.h"
+
 void atl_pbs_json_put_ptr(struct json_object **object)
 {
     json_object_put(*object);
@@ -15,9 +17,9 @@ struct json_object *atl_pbs_json_parse(const char *text, size_t length)
         return NULL;
     struct json_tokener *tokener = json_tokener_new();
     atl_assert(tokener);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
-    struct json_object *object = json_tokener_parse_ex(tokener, text, (int)length);
-    bool whole = json_tokener_get_parse_end(tokener) == length;
+    const struct atl_json_parsed parsed = atl_json_parse_strict(tokener, 0, text, length);
+    struct json_object *object = parsed.object;
+    bool whole = parsed.end == length;
     json_tokener_free(tokener);
     if (whole && json_object_is_type(object, json_type_object))
         return object;

@@ -7,6 +7,7 @@
 
 #include "backup/format/snapshot.h"
 #include "pure/codec.h"
+#include "pure/json_strict.h"
 #include "pure/number.h"
 
 enum { JSON_DEPTH_MAX = 4 };
@@ -200,8 +201,8 @@ static struct json_object *parse_object(const struct atl_buf *body)
 {
     struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
     atl_assert(tokener != NULL);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
-    struct json_object *object = json_tokener_parse_ex(tokener, body->data, (int)body->length);
+    struct json_object *object =
+        atl_json_parse_strict(tokener, JSON_TOKENER_VALIDATE_UTF8, body->data, body->length).object;
     json_tokener_free(tokener);
     if (json_object_is_type(object, json_type_object))
         return object;
