@@ -28,6 +28,7 @@ def run_on_files(report: Report, name: str, command: list[str], files: list[str]
 
 def lint_python(report: Report, files: list[str]) -> None:
     """Runs flake8 on all files and mypy on source files. Exempt files get only the checks for syntax and undefined names."""
+    files = scripts(files, ".py", b"python")
     with open(os.path.join(TOP, "tools", "python-lint-exempt.txt"), encoding="utf-8") as text:
         exempt = text.read().splitlines()
     linted = [name for name in files if name not in exempt]
