@@ -19,10 +19,10 @@ static double round_us(struct sdn_links links)
     struct sdn_ports ports = {0};
     atl_ns began = atl_clock_monotonic();
     sdn_links_index(&state.links, &arena);
-    sdn_unattached_note(&unattached, &state.links, 0);
+    sdn_unattached_update(&unattached, &state.links, 0);
     for (uint32_t i = 1; i < links.count; i++)
         sdn_ports_read(guest, sizeof guest - 1, FIRST_GUEST + i, false, &arena, &ports);
-    sdn_plan_make(&bridge_configs, &ports, &state, &paths, &arena, &plan);
+    sdn_plan_build(&bridge_configs, &ports, &state, &paths, &arena, &plan);
     atl_assert(plan.count == 1); /* it found the last link, which is down */
     return bench_since(began);
 }

@@ -7,23 +7,25 @@ import time
 from pathlib import Path
 
 from build import JOBS, build_dir
+from changes import all_files
 from report import TOP, Report, run_logged
 
 # Compared values include addresses, and the clock decides when libFuzzer reads its folder again.
 REPEATABLE = ["-use_cmp=0", "-use_memmem=0", "-reload=0"]
 
 
-def seed_corpora(name: str) -> list[str]:
-    """Recorded inputs in the tree: any folder corpus/NAME."""
-    return [str(path) for base in ("common", "services", "tests") for path in sorted(Path(TOP, base).glob(f"**/corpus/{name}"))]
+def recorded_inputs(name: str) -> list[str]:
+    """The files in any folder corpus/NAME. Given a folder, libFuzzer would take the order of the file system."""
+    return [path for path in all_files() if f"/corpus/{name}/" in path]
 
 
 def run_one(report: Report, program: Path, options: list[str], corpora: str) -> tuple[int, str, float]:
     corpus, kept = Path(corpora, program.name), Path(report.log_dir, "fuzz-crashes", program.name)
     for folder in (corpus, kept):
         folder.mkdir(parents=True, exist_ok=True)
-    command = [str(program), *options, "-rss_limit_mb=2048", "-print_final_stats=1", f"-artifact_prefix={kept}/", str(corpus),
-               *seed_corpora(program.name)]
+    seeds = [f"-seed_inputs={','.join(inputs)}"] if (inputs := recorded_inputs(program.name)) else []
+    command = [str(program), *options, *seeds, "-rss_limit_mb=2048", "-print_final_stats=1", f"-artifact_prefix={kept}/",
+               str(corpus)]
     begin = time.monotonic()
     code, why = run_logged(command, report.log_path(program.name), 3600)
     return code, f"{why}; input kept in {os.path.relpath(kept, TOP)}", time.monotonic() - begin
