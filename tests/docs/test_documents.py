@@ -9,6 +9,7 @@ import unittest
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 QUICKSTART = os.path.join(TOP, "deploy", "quickstart")
 BLOCK = re.compile(r"^```sh\n(.*?)^```", re.M | re.S)
+TUTORIAL = [f"docs/tutorial/{page}.md" for page in ("install", "first-vm", "first-container", "first-backup")]
 
 
 def blocks(document):
@@ -16,9 +17,9 @@ def blocks(document):
         return BLOCK.findall(text.read())
 
 
-def run_blocks(document):
-    """All blocks of a document in one shell, as a reader would type them; stops at the first that fails."""
-    script = "set -e\n" + "\n".join(blocks(document))
+def run_blocks(*documents):
+    """All blocks of the documents in one shell, as a reader would type them; stops at the first that fails."""
+    script = "set -e\n" + "\n".join(block for document in documents for block in blocks(document))
     return subprocess.run(["bash", "-c", script], cwd=TOP, capture_output=True, text=True, timeout=600, check=False)
 
 
@@ -45,9 +46,10 @@ class Documents(unittest.TestCase):
         if cls.started:
             subprocess.run([QUICKSTART, "--down", "--purge"], capture_output=True, check=True)
 
-    def look_at(self, document):
-        self.assertGreater(len(blocks(document)), 0, f"{document} has no command block")
-        done = run_blocks(document)
+    def look_at(self, *documents):
+        for document in documents:
+            self.assertGreater(len(blocks(document)), 0, f"{document} has no command block")
+        done = run_blocks(*documents)
         self.assertEqual(done.returncode, 0, done.stdout[-3000:] + done.stderr[-3000:])
         return done.stdout
 
@@ -55,6 +57,12 @@ class Documents(unittest.TestCase):
         text = self.look_at("README.md")
         self.assertIn("demo-vm", text)
         self.assertIn("qemu/100", text)
+
+    def test_tutorial(self) -> None:
+        text = self.look_at(*TUTORIAL)
+        self.assertRegex(text, r'"host-name": ?"web1"')  # from the cloud-init drive
+        self.assertRegex(text, r'"exitcode": ?0')  # the file was removed
+        self.assertRegex(text, r'"content": ?"42 orders"')  # the restore brought it back
 
     def test_hacking(self):
         self.look_at("HACKING.md")
