@@ -53,9 +53,11 @@ void cli_file_close(struct cli_file *file)
 
 void cli_file_progress(const struct cli_file *file, uint64_t sent)
 {
-    if (!isatty(STDERR_FILENO) || file->size == 0)
+    static uint64_t shown_percent = UINT64_MAX; /* a command uploads one file */
+    if (file->size == 0 || sent * 100 / file->size == shown_percent || !isatty(STDERR_FILENO))
         return;
-    (void)fprintf(stderr, "\r%s: %3" PRIu64 " %% of %" PRIu64 " MiB%s", file->name, sent * 100 / file->size,
+    shown_percent = sent * 100 / file->size;
+    (void)fprintf(stderr, "\r%s: %3" PRIu64 " %% of %" PRIu64 " MiB%s", file->name, shown_percent,
                   (file->size + (1 << 20) - 1) >> 20, sent == file->size ? "\n" : "");
 }
 
