@@ -14,12 +14,14 @@ static const struct atl_perm test_world = {.world = true};
 static const struct atl_service test_service;
 
 #define TEST_RPC(n, at, f, ms, who, what) TEST_VERB_RPC(ATL_NO_VERB, n, at, f, ms, who, what)
+/* clang-format off */
 #define TEST_VERB_RPC(v, n, at, f, ms, who, what)                                                            \
     {                                                                                                        \
         .name = "atoll.test.v1.Test." n, .service = &test_service, .input = &test_message,                   \
         .output = &test_message, .flags = (f), .deadline_ms = (ms), .callers = (who), .perm = (what),        \
         .index = (at), .verb = (v)                                                                           \
     }
+/* clang-format on */
 
 enum {
     TEST_ECHO,

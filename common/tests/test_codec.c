@@ -443,7 +443,7 @@ static void a_comma_in_a_value_never_becomes_a_part(void **state)
 {
     struct fixture *f = *state;
     Atoll__Test__V1__Nic nic = ATOLL__TEST__V1__NIC__INIT;
-    nic.bridge = (char *)(uintptr_t) "a,firewall=0";
+    nic.bridge = (char *)(uintptr_t)("a,firewall=0");
     atl_property_encode(&atl_msg_test_v1_Nic, &nic.base, &f->out);
     assert_string_equal(f->out.data, "bridge=a%2Cfirewall=0");
     assert_int_equal(atl_validate(&atl_msg_test_v1_Nic, &nic.base, &f->errors), ATL_E_INVALID);

@@ -99,6 +99,7 @@ LONG = {
     "testbed.upgrade": LongTest(150, ("proto/", "tools/contract/")),
     "testbed.witness": LongTest(390, (CONFIG + "cluster/witness/",)),
     "debian13.debian13": LongTest(1100, ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt")),
+    "debian13.gate": LongTest(1200, ("deploy/packages.txt", "tests/harness/", "tools/cmake/", ".clang-")),
     "lab.lab": LongTest(780, ("deploy/package/",)),
     "lab.lab_cluster": LongTest(1100),
     "lab.lab_debian13": LongTest(1100),

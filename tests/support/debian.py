@@ -29,6 +29,8 @@ mount -t proc proc proc
 mount --rbind /sys sys
 mount --rbind /dev dev
 mount -t tmpfs -o mode=755 tmpfs run
+mkdir run/lock
+mount --bind /run/lock run/lock # test nodes reserve their names there
 mount --bind -o ro "$top" src
 mount --bind "$build" src/build
 mount --bind "$cache" ccache

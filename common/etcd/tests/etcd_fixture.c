@@ -237,7 +237,7 @@ static void wait_for_answers(struct etcd_fixture *f)
     struct probe probe = {.code = ATL_E_UNAVAILABLE};
     while (probe.code != ATL_OK && atl_clock_monotonic() < until) {
         Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
-        request.key = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)(uintptr_t) "x"};
+        request.key = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)(uintptr_t)("x")};
         probe.done = false;
         (void)atl_etcd_call(channel, ATL_ETCD_RANGE, &request.base, ATL_SECOND, on_range, &probe);
         (void)etcd_fixture_wait(f, &probe.done); /* the call has its own deadline */

@@ -115,7 +115,7 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *to, size_
     if (stream->out_sent == stream->out.length && stream->last) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;
         if (stream->trailer) {
-            const nghttp2_nv status = {(uint8_t *)(uintptr_t) "grpc-status", (uint8_t *)(uintptr_t) "0", 11,
+            const nghttp2_nv status = {(uint8_t *)(uintptr_t)("grpc-status"), (uint8_t *)(uintptr_t)("0"), 11,
                                        1, NGHTTP2_NV_FLAG_NONE};
             *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
             (void)nghttp2_submit_trailer(session, id, &status, 1);

@@ -177,25 +177,25 @@ const struct cli_command *cli_commands_find(const struct cli_commands *commands,
  * Matches a path against a template and adds the values of its {parameters}. A parameter at the end matches
  * the rest of the path, including slashes, unless it names a guest or a device: those have subpaths.
  */
-static bool match_path(const char *template, const char *path, struct atl_arena *arena,
+static bool match_path(const char *pattern, const char *path, struct atl_arena *arena,
                        struct atl_param *params, size_t *count)
 {
     size_t found = *count;
-    while (*template != '\0') {
-        if (*template != '{') {
-            if (*template ++ != *path++)
+    while (*pattern != '\0') {
+        if (*pattern != '{') {
+            if (*pattern++ != *path++)
                 return false;
             continue;
         }
-        size_t name = strcspn(template, "}");
-        bool last = template[name + 1] == '\0' && strcmp(template, "{vmid}") != 0 &&
-                    strcmp(template, "{pci-id-or-mapping}") != 0;
+        size_t name = strcspn(pattern, "}");
+        bool last = pattern[name + 1] == '\0' && strcmp(pattern, "{vmid}") != 0 &&
+                    strcmp(pattern, "{pci-id-or-mapping}") != 0;
         size_t length = last ? strlen(path) : strcspn(path, "/");
         if (length == 0 || found == CLI_PARAMS_MAX)
             return false;
-        params[found++] = (struct atl_param){.name = atl_arena_strndup(arena, template + 1, name - 1),
+        params[found++] = (struct atl_param){.name = atl_arena_strndup(arena, pattern + 1, name - 1),
                                              .value = atl_arena_strndup(arena, path, length)};
-        template += name + 1;
+        pattern += name + 1;
         path += length;
     }
     if (*path != '\0')
@@ -217,11 +217,11 @@ static int verb_number(const char *verb)
     return -1;
 }
 
-static size_t count_segments(const char *template)
+static size_t count_segments(const char *pattern)
 {
     size_t count = 0;
-    for (; *template != '\0'; template ++)
-        count += *template == '/';
+    for (; *pattern != '\0'; pattern++)
+        count += *pattern == '/';
     return count;
 }
 

@@ -56,7 +56,7 @@ static int compare_guests(const void *a, const void *b)
 {
     const Atoll__Store__V1__GuestStatus *const *left = a;
     const Atoll__Store__V1__GuestStatus *const *right = b;
-    return (*left)->vmid < (*right)->vmid ? -1 : (*left)->vmid > (*right)->vmid;
+    return ((*left)->vmid > (*right)->vmid) - ((*left)->vmid < (*right)->vmid);
 }
 
 static struct sent_guest *find_sent(struct compute_push *push, uint32_t vmid)

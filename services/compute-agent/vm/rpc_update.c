@@ -278,12 +278,14 @@ static void update_now(struct update *update)
 }
 
 /* Both request messages have these fields, at different offsets. */
+/* clang-format off */
 #define UPDATE_OF(in, of_request, of_qemu)                                                                   \
     {                                                                                                        \
         .qemu = (of_qemu), .request = (of_request), .vmid = (in)->vmid, .set = (in)->config,                 \
         .remove = (in)->delete_, .revert = (in)->revert, .digest = (in)->digest, .set_lock = (in)->lock,     \
         .force = (in)->has_force && (in)->force, .skiplock = (in)->has_skiplock && (in)->skiplock            \
     }
+/* clang-format on */
 
 static void on_volumes_found(void *user)
 {

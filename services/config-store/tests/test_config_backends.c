@@ -245,10 +245,9 @@ struct test_case {
     const char *name;
     void (*run)(void);
 };
-#define CASE(fn)                                                                                             \
-    {                                                                                                        \
-#fn, fn                                                                                              \
-    }
+/* clang-format off */
+#define CASE(fn) {#fn, fn}
+/* clang-format on */
 
 static const struct test_case cases[] = {
     CASE(files_are_put_renamed_and_deleted),

@@ -260,7 +260,7 @@ static void apply_put(struct world *world, const Atoll__Store__V1__Operation *op
         world->view.manager_unchanged_ms = 0;
 }
 
-static void delete (struct world *world, const char *path)
+static void delete_file(struct world *world, const char *path)
 {
     const char *id = after_prefix(path, ATL_HA_REQUEST);
     if (id != NULL) {
@@ -303,7 +303,7 @@ static void apply_txn(struct world *world, const Atoll__Store__V1__TxnRequest *t
         if (strcmp(operation->kind, "put") == 0)
             apply_put(world, operation);
         else if (strcmp(operation->kind, "delete") == 0)
-            delete (world, operation->path);
+            delete_file(world, operation->path);
         else
             apply_rename(world, operation);
     }

@@ -30,13 +30,15 @@ struct backup_browse {
     bool is_open;
     bool is_spent; /* the program must end after this request */
     /* The top level: disks and file archives. A tar archive has none. */
+    /* clang-format off */
     struct backup_browse_part {
         const char *name;
         uint64_t size;
         bool is_disk;
         unsigned int device; /* in a VMA archive */
         struct atl_pbs_view *view;
-    } * parts;
+    } *parts;
+    /* clang-format on */
     size_t part_count;
     struct atl_vma_image *vma;
     struct atl_pbs_place place;

@@ -102,7 +102,7 @@ static int net_order(const void *a, const void *b)
 {
     const Atoll__Qemu__V1__NetSlot *const *left = a;
     const Atoll__Qemu__V1__NetSlot *const *right = b;
-    return (*left)->index < (*right)->index ? -1 : (*left)->index > (*right)->index;
+    return ((*left)->index > (*right)->index) - ((*left)->index < (*right)->index);
 }
 
 void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml)

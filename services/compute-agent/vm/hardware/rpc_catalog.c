@@ -120,10 +120,12 @@ struct check_op {
     struct compute_job job; /* must be first: callbacks cast the job */
     struct atl_request *request;
     struct compute_catalog catalog;
+    /* clang-format off */
     struct {
         const struct compute_place *items;
         size_t count;
-    } * places; /* of each entry; parsed in the loop, because the codec is not thread-safe */
+    } *places; /* of each entry; parsed in the loop, because the codec is not thread-safe */
+    /* clang-format on */
     Atoll__Mapping__V1__CheckReply reply;
     Atoll__Mapping__V1__ListReply *list; /* NULL: the request is Check */
     struct atl_arena arena;
