@@ -83,7 +83,8 @@ static bool append_counts(struct compute_replica_image *image, uint64_t *ret_tab
         blocks++;
     *ret_table_clusters = divide_up(blocks, ENTRIES);
     const uint64_t total = image->end + blocks + *ret_table_clusters;
-    uint64_t *table = atl_arena_array(&image->arena, uint64_t, ENTRIES * *ret_table_clusters);
+    size_t entry_count = *ret_table_clusters * ENTRIES;
+    uint64_t *table = atl_arena_array(&image->arena, uint64_t, entry_count);
     uint16_t *counts = atl_arena_array(&image->arena, uint16_t, COUNTS);
     for (uint64_t i = 0; i < blocks; i++) {
         for (uint64_t k = 0; k < COUNTS; k++)
@@ -98,7 +99,8 @@ static bool append_counts(struct compute_replica_image *image, uint64_t *ret_tab
 bool compute_replica_image_finish(struct compute_replica_image *image)
 {
     const uint64_t l1_clusters = divide_up(image->table_count, ENTRIES);
-    uint64_t *l1 = atl_arena_array(&image->arena, uint64_t, ENTRIES * l1_clusters);
+    size_t l1_capacity = l1_clusters * ENTRIES;
+    uint64_t *l1 = atl_arena_array(&image->arena, uint64_t, l1_capacity);
     for (size_t i = 0; i < image->table_count; i++) {
         if (image->tables[i] == NULL)
             continue;
