@@ -70,7 +70,7 @@ def rewrite_block(tokens: list[Token], index: int) -> list[Token]:
             return [raw(f'<pre tabindex="0"><code>{escape(token.content)}</code></pre>\n')]
         case "th_open" | "td_open":
             alignment = str(token.attrGet("style") or "").removeprefix("text-align:")
-            tag = token.tag if tokens[index + 1].content else "td"  # an empty cell is no header
+            tag = token.tag if tokens[index + 1].content else "td"  # an empty cell is not a header
             return [raw(f'<{tag} class="{alignment}">' if alignment else f"<{tag}>")]
         case "th_close" | "td_close":
             return [raw(f"</{token.tag if tokens[index - 1].content else 'td'}>")]

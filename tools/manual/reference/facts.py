@@ -63,7 +63,7 @@ class Facts:
 
     def settings_of(self, subject: Subject) -> list[Json]:
         if subject.commands[0] not in self.by_command:
-            raise ManualError(f"tools/manual/reference/subjects.py: there is no command {subject.commands[0]}")
+            raise ManualError(f"tools/manual/reference/subjects.py: the command {subject.commands[0]} does not exist")
         method = self.by_command[subject.commands[0]]
         fields = [field for field in method["fields"]
                   if field["message"] != method["input"] or field["name"] not in NOT_SETTINGS | {"vmid"}]

@@ -18,7 +18,7 @@ class Command:
     summary: str
     has_options: bool
     route: str  # such as "GET /version"; empty if the command has no REST method of its own
-    file_options: dict[str, str]  # the help of the options that are no parameters of the method
+    file_options: dict[str, str]  # the help of the options that are not parameters of the method
 
 
 @dataclass(frozen=True)
