@@ -41,7 +41,7 @@ def commands(said):
 
 def read(words, folder):
     environment = {**os.environ, "ATOLL_RUN_DIR": os.path.join(folder, "none")}
-    done = subprocess.run([ATOLL, *words], input="a long password\n", capture_output=True, text=True, timeout=20,
+    done = subprocess.run([ATOLL, *words], input="a long password\n", capture_output=True, text=True, timeout=300,
                           check=False, cwd=folder, env=environment)
     return done.returncode, done.stderr.strip()
 

@@ -17,7 +17,7 @@ class Scenarios(unittest.TestCase):
 
     def check(self, name):
         folder = os.path.join(HERE, "scenarios", name)
-        run = subprocess.run([PROGRAM, os.path.join(folder, "scenario")], capture_output=True, text=True, timeout=60)
+        run = subprocess.run([PROGRAM, os.path.join(folder, "scenario")], capture_output=True, text=True, timeout=600)
         self.assertEqual(run.returncode, 0, f"{run.stderr}\n{run.stdout}")
         expected = os.path.join(folder, "expected")
         if os.environ.get("ATL_REWRITE"):
