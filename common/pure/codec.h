@@ -167,6 +167,9 @@ bool atl_message_clear(const struct atl_message *table, ProtobufCMessage *messag
 void atl_message_merge(const struct atl_message *table, ProtobufCMessage *to, const ProtobufCMessage *from,
                        struct atl_arena *arena);
 
+/* Empties the secret texts and bytes in all nested messages, in place. Returns false if there was none. */
+bool atl_message_erase_secrets(const struct atl_message *table, ProtobufCMessage *message);
+
 /* An allocator for protobuf_c_message_unpack() that takes from the arena and never frees. */
 ProtobufCAllocator atl_arena_allocator(struct atl_arena *arena);
 

@@ -174,6 +174,41 @@ void atl_message_merge(const struct atl_message *table, ProtobufCMessage *to, co
     }
 }
 
+static bool erase_value(const struct atl_field *field, void *value)
+{
+    if (field->kind == ATL_KIND_MESSAGE)
+        return *(void **)value != NULL && atl_message_erase_secrets(field->sub, *(void **)value);
+    if ((field->flags & ATL_F_SECRET) == 0)
+        return false;
+    if (field->kind == ATL_KIND_BYTES) {
+        const bool was_set = ((ProtobufCBinaryData *)value)->len > 0;
+        ((ProtobufCBinaryData *)value)->len = 0;
+        return was_set;
+    }
+    char *text = field->kind == ATL_KIND_STRING ? *(char **)value : NULL;
+    if (text == NULL || text[0] == '\0')
+        return false;
+    memset(text, 0, strlen(text));
+    return true;
+}
+
+bool atl_message_erase_secrets(const struct atl_message *table, ProtobufCMessage *message)
+{
+    bool found = false;
+    for (const struct atl_field *field = table->fields; field < table->fields + table->count; field++) {
+        const ProtobufCFieldDescriptor *descriptor = &table->descriptor->fields[field->index];
+        const size_t size = field->kind == ATL_KIND_BYTES ? sizeof(ProtobufCBinaryData) : sizeof(void *);
+        void *member = (char *)message + descriptor->offset;
+        if (field->kind != ATL_KIND_MESSAGE && field->kind != ATL_KIND_STRING &&
+            field->kind != ATL_KIND_BYTES)
+            continue;
+        char *values = descriptor->label == PROTOBUF_C_LABEL_REPEATED ? *(void **)member : member;
+        for (size_t i = 0; i < atl_codec_count(message, field); i++)
+            found = erase_value(field, values + i * size) || found;
+    }
+    return found;
+}
+
 static void *allocate_from_arena(void *arena, size_t size)
 {
     return atl_arena_alloc(arena, size);

@@ -167,3 +167,9 @@ bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid
         return false;
     return filter->status == NULL || filter->status[0] == '\0' || in_list(filter->status, outcome);
 }
+
+bool atl_upid_same_user(const char *one, const char *other)
+{
+    const size_t length = strcspn(one, "!");
+    return length == strcspn(other, "!") && memcmp(one, other, length) == 0;
+}

@@ -58,4 +58,7 @@ bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid
 /* Returns "ok", "warning", "error", or "unknown" for an unfinished task. */
 const char *atl_upid_outcome(const char *exit);
 
+/* True if both owners of tasks are one user, or tokens of one user. */
+bool atl_upid_same_user(const char *one, const char *other);
+
 #endif

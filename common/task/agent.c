@@ -12,12 +12,13 @@
 
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/codec.h"
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
 #include "task/unlisted.h"
 
-enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8 };
+enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8, FULL_QUEUES_MAX = 4 };
 #define KEPT_FOR      (7 * 24 * 3600) /* seconds */
 #define RECHECK_DELAY (50 * ATL_MS)
 
@@ -58,6 +59,8 @@ struct atl_tasks {
     const char *(*program)(const char *type, void *user);
     const char *const *urgent_types;
     bool (*is_session)(const char *type);
+    bool shares_lanes;
+    const struct atl_message *const *secret_specs;
     struct atl_history *history;
     struct task *first;
     struct task *last;
@@ -202,6 +205,16 @@ static struct task *add_task(struct atl_tasks *tasks, const struct atl_upid *par
 
 /* --- finishing --- */
 
+/* The clean-up after a killed worker reads the specification later, but needs no secret. */
+static void erase_secrets(const char *dir)
+{
+    char from[PATH_MAX + 16];
+    char to[PATH_MAX + 16];
+    (void)snprintf(from, sizeof from, "%s/spec.public", dir);
+    (void)snprintf(to, sizeof to, "%s/spec", dir);
+    (void)rename(from, to); /* most tasks have no secret */
+}
+
 static void finish_task(struct task *task, const char *reason)
 {
     struct atl_tasks *tasks = task->tasks;
@@ -211,6 +224,7 @@ static void finish_task(struct task *task, const char *reason)
     atl_spool_status_read(dir, &info);
     if (info.state != ATL_TASK_STOPPED)
         atl_spool_finish(dir, &info, reason);
+    erase_secrets(dir);
     task->state = ATL_TASK_STOPPED;
     notify_change(task);
     purge_old_tasks(tasks);
@@ -303,17 +317,62 @@ static void spawn_worker(struct task *task)
     notify_change(task);
 }
 
+/* Counts the user's tasks in a lane and a state. */
+static unsigned int count_own(const struct atl_tasks *tasks, const struct lane *lane, const char *user,
+                              enum atl_task_state state)
+{
+    unsigned int count = 0;
+    for (const struct task *task = tasks->first; task != NULL; task = task->next)
+        if (task->state == state && task->lane == lane && atl_upid_same_user(task->parts.user, user))
+            count += slots_of(task);
+    return count;
+}
+
+static bool has_share(const struct task *task)
+{
+    const struct lane *lane = task->lane;
+    if (!task->tasks->shares_lanes || atl_upid_same_user(task->parts.user, "root@pam"))
+        return true;
+    return count_own(task->tasks, lane, task->parts.user, ATL_TASK_RUNNING) <
+           lane->running_max - lane->running;
+}
+
+/* Returns the oldest queued task of the lane that may start, or NULL. */
+static struct task *find_next(const struct atl_tasks *tasks, const struct lane *lane)
+{
+    const char *refused = "";
+    for (struct task *task = tasks->first; task != NULL; task = task->next) {
+        if (task->state != ATL_TASK_QUEUED || task->lane != lane ||
+            atl_upid_same_user(task->parts.user, refused))
+            continue;
+        if (has_share(task))
+            return task;
+        refused = task->parts.user;
+    }
+    return NULL;
+}
+
 static void start_queued(struct atl_tasks *tasks)
 {
     for (struct lane *lane = tasks->lanes; lane < tasks->lanes + tasks->lane_count; lane++) {
         while (!tasks->closing && lane->queued > 0 && lane->running < lane->running_max) {
-            struct task *task = tasks->first;
-            while (task->state != ATL_TASK_QUEUED || task->lane != lane)
-                task = task->next;
+            struct task *task = find_next(tasks, lane);
+            if (task == NULL)
+                break;
             lane->queued--;
             spawn_worker(task);
         }
     }
+}
+
+static bool is_queue_full(const struct atl_tasks *tasks, const struct lane *lane, const char *user)
+{
+    if (lane->queued < tasks->queue_max)
+        return false;
+    if (!tasks->shares_lanes)
+        return lane->running >= lane->running_max;
+    return lane->queued >= FULL_QUEUES_MAX * tasks->queue_max ||
+           count_own(tasks, lane, user, ATL_TASK_QUEUED) >= tasks->queue_max;
 }
 
 static void format_hex(char *to, const uint8_t *bytes, size_t size)
@@ -322,7 +381,27 @@ static void format_hex(char *to, const uint8_t *bytes, size_t size)
         (void)snprintf(to + 2 * i, 3, "%02x", bytes[i]);
 }
 
-static enum atl_code create_spool(const char *dir, const struct atl_task_start *start, struct atl_error *err)
+/* Writes the specification without its secrets, if it has any. */
+static enum atl_code write_public_spec(const struct atl_tasks *tasks, const char *dir,
+                                       const ProtobufCMessage *spec, const uint8_t *packed,
+                                       struct atl_error *err)
+{
+    const struct atl_message *const *table = tasks->secret_specs;
+    while (table != NULL && *table != NULL && (*table)->descriptor != spec->descriptor)
+        table++;
+    if (table == NULL || *table == NULL)
+        return ATL_OK;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const size_t size = protobuf_c_message_get_packed_size(spec);
+    ProtobufCMessage *copy = atl_unpack(*table, packed, size, &arena);
+    if (copy == NULL || !atl_message_erase_secrets(*table, copy))
+        return ATL_OK;
+    uint8_t *bytes = atl_arena_alloc(&arena, size + 1);
+    return atl_spool_write(dir, "spec.public", bytes, protobuf_c_message_pack(copy, bytes), 0600, err);
+}
+
+static enum atl_code create_spool(const struct atl_tasks *tasks, const char *dir,
+                                  const struct atl_task_start *start, struct atl_error *err)
 {
     char about[64] = "version 1\nrequest ";
     if (mkdir(dir, 0750) != 0)
@@ -332,6 +411,8 @@ static enum atl_code create_spool(const char *dir, const struct atl_task_start *
     (void)protobuf_c_message_pack(start->spec, packed);
     format_hex(about + strlen(about), start->request_id, ATL_REQUEST_ID_SIZE);
     enum atl_code code = atl_spool_write(dir, "spec", packed, size, 0600, err);
+    if (code == ATL_OK)
+        code = write_public_spec(tasks, dir, start->spec, packed, err);
     if (code == ATL_OK) /* written last: a folder without it is incomplete */
         code = atl_spool_write(dir, "about", about, strlen(about), 0640, err);
     if (code != ATL_OK)
@@ -373,7 +454,7 @@ static enum atl_code create_task_folder(const struct atl_tasks *tasks, const str
         if (spare)
             atl_spare_draw(tasks->dir);
         spool_dir(tasks, spare, upid, dir);
-        if (create_spool(dir, start, &error) == ATL_OK) {
+        if (create_spool(tasks, dir, start, &error) == ATL_OK) {
             *ret_spare = spare;
             return ATL_OK;
         }
@@ -415,7 +496,7 @@ enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_star
     }
     bool queues = !is_session(tasks, start->type);
     struct lane *lane = find_lane(tasks, start->type);
-    if (queues && lane->running >= lane->running_max && lane->queued >= tasks->queue_max)
+    if (queues && is_queue_full(tasks, lane, start->user))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%u tasks are already queued, try again later",
                         lane->queued);
     enum atl_code code = build_upid(tasks, start, &parts, upid, err);
@@ -525,8 +606,10 @@ static void adopt_task(struct atl_tasks *tasks, const char *upid)
     memcpy(task->request_id, id, sizeof id);
     atl_spool_status_read(dir, &info);
     task->state = info.state;
-    if (info.state == ATL_TASK_STOPPED)
+    if (info.state == ATL_TASK_STOPPED) {
+        erase_secrets(dir);
         return;
+    }
     task->state = ATL_TASK_RUNNING;
     task->lane->running += slots_of(task);
     check_adopted(task);
@@ -607,6 +690,8 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->dir = unlisted_dir != NULL ? atl_strdup(unlisted_dir)
                                       : atl_format("%s/tasks/%s", options->state_dir, options->service);
     tasks->lanes[0].running_max = options->running_max > 0 ? options->running_max : RUNNING_DEFAULT;
+    tasks->shares_lanes = options->shares_lanes;
+    tasks->secret_specs = options->secret_specs;
     tasks->lane_count = options->lane_count + 1;
     atl_assert(tasks->lane_count <= LANES_MAX);
     for (size_t i = 0; i < options->lane_count; i++)

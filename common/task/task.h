@@ -82,6 +82,12 @@ struct atl_tasks_options {
     bool (*is_session)(const char *type);
     const struct atl_task_lane *lanes; /* copied; may be NULL */
     size_t lane_count;                 /* at most 7 */
+    /* A user other than root@pam gets a slot only while it holds fewer than are free, so that it leaves room
+     * for others. queue_max then counts for each user. */
+    bool shares_lanes;
+    /* Types of specifications whose secrets are erased when the task ends; static, NULL-terminated, or NULL.
+     */
+    const struct atl_message *const *secret_specs;
 };
 
 struct atl_task_start {

@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/console/v1/console.atl.h"
+#include "atoll/lxc/v1/helper.atl.h"
+#include "atoll/qemu/v1/work.atl.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
@@ -19,6 +22,7 @@
 #include "node/rpc_tasks.h"
 #include "pure/codec.h"
 #include "pure/replica_record.h"
+#include "pure/retired.h"
 #include "replica/replica.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
@@ -52,6 +56,9 @@ static const char *const parent_tasks[] = {
     "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
 static const struct atl_task_lane lanes[] = {
     {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
+
+static const struct atl_message *const secret_specs[] = {&atl_msg_qemu_v1_Work, &atl_msg_lxc_v1_TaskSpec,
+                                                         &atl_msg_console_v1_Work, NULL};
 
 void compute_attach_modules(void)
 {
@@ -98,9 +105,16 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
     char own[160];
     if ((size_t)snprintf(own, sizeof own, "nodes/%s/", compute->options.node) >= sizeof own)
         return atl_fail(err, ATL_E_INVALID, "node", "the name of the node is too long");
-    const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES, "storage.cfg", "datacenter.cfg",
-                                    "ha/resources.cfg",      "mapping/",    "virtual-guest/",
-                                    ATL_REPLICA_RECORDS,     own,           NULL};
+    const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES,
+                                    "storage.cfg",
+                                    "datacenter.cfg",
+                                    "ha/resources.cfg",
+                                    "mapping/",
+                                    "virtual-guest/",
+                                    ATL_REPLICA_RECORDS,
+                                    ATL_RETIRED_FOLDER,
+                                    own,
+                                    NULL};
     compute->tree_cache = atl_tree_cache_open(compute->bus, prefixes);
     compute->authorizer = atl_authorizer_new(compute->bus, compute->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/compute-agent", compute->options.state_dir);
@@ -159,6 +173,8 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .program = task_program,
                                             .urgent_types = urgent_tasks,
                                             .is_session = compute_task_is_console,
+                                            .shares_lanes = true,
+                                            .secret_specs = secret_specs,
                                             .user = compute};
     code = atl_tasks_open(&tasks, &compute->tasks, err);
     if (code != ATL_OK)

@@ -12,6 +12,7 @@
 #include "atoll/store/v1/status.pb-c.h"
 #include "atoll/task/v1/common.pb-c.h"
 #include "bus/bus.h"
+#include "core/guest/needs.h"
 #include "service/cluster.h"
 #include "service/service.h"
 #include "task/task.h"
@@ -90,6 +91,29 @@ const ProtobufCMessage *compute_task_spec(const struct compute_agent *compute, c
 
 /* True for root@pam and for a service that acts without a user; false for a token of root. */
 bool compute_is_root(const struct atl_request *request);
+/* True if the caller has Sys.Modify on /, which equals root on the nodes. */
+bool compute_may_modify_host(const struct compute_agent *compute, const struct atl_request *request);
+/* Requires that privilege. action ends the error: "... for ACTION". Errors: ATL_E_DENIED. */
+ATL_MUST_CHECK enum atl_code compute_require_host(const struct compute_agent *compute,
+                                                  const struct atl_request *request, const char *field,
+                                                  const char *action, struct atl_error *err);
+/* Every way by which a guest gets settings calls this; see core/guest/needs.h. Errors: ATL_E_DENIED. */
+ATL_MUST_CHECK enum atl_code compute_check_settings(const struct compute_agent *compute,
+                                                    struct atl_request *request,
+                                                    const struct compute_difference *difference,
+                                                    struct atl_error *err);
+/* Requires each privilege of the list. Errors: ATL_E_DENIED. */
+ATL_MUST_CHECK enum atl_code compute_check_needs(const struct compute_agent *compute,
+                                                 const struct atl_request *request,
+                                                 const struct compute_need *needs, struct atl_error *err);
+/*
+ * Checks a restore over an existing guest. VM.Allocate allows all of it. VM.Backup allows only the settings
+ * of the backup, and a start needs VM.PowerMgmt. settings: those of the request, or NULL.
+ */
+ATL_MUST_CHECK enum atl_code compute_check_overwrite(const struct compute_agent *compute,
+                                                     struct atl_request *request, uint32_t vmid,
+                                                     const ProtobufCMessage *settings, bool starts,
+                                                     struct atl_error *err);
 /* Checks that the caller may use the bridge with this VLAN tag (0: none). Errors: ATL_E_DENIED. */
 ATL_MUST_CHECK enum atl_code compute_check_bridge_permission(struct compute_agent *compute,
                                                              struct atl_request *request, const char *bridge,

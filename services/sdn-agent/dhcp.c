@@ -15,7 +15,8 @@
 #include "io/process.h"
 #include "record.h"
 
-#define RETRY_AFTER (5 * ATL_SECOND)
+#define DNSMASQ_CAPABILITIES "-all,+net_admin,+net_bind_service,+net_raw"
+#define RETRY_AFTER          (5 * ATL_SECOND)
 enum { STOP_WAIT_MS = 500, START_TIME_S = 10 };
 
 struct server {
@@ -193,7 +194,13 @@ enum atl_code sdn_dhcp_start(struct sdn_dhcp *dhcp, const char *bridge, const ch
     server->text = atl_strdup(text);
     server->failed_at = 0;
     char *argument = atl_format("--conf-file=%s/%s", dhcp->run, name);
-    const char *const argv[] = {"dnsmasq", argument, NULL};
+    /* dnsmasq answers guests. Only if root starts it does it drop the other capabilities itself. */
+    const char *const argv[] = {"setpriv",
+                                "--inh-caps=" DNSMASQ_CAPABILITIES,
+                                "--ambient-caps=" DNSMASQ_CAPABILITIES,
+                                "dnsmasq",
+                                argument,
+                                NULL};
     struct atl_process_options options = {
         .argv = argv, .capture = 4096, .timeout = START_TIME_S * ATL_SECOND};
     code = atl_process_start(dhcp->loop, &options, on_start_done, server, &server->process, err);

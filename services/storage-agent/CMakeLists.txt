@@ -1,7 +1,8 @@
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 atl_core(storage_agent_core core/volume.c core/image.c core/plan.c core/config.c core/types.c core/volume_chunk.c
-  core/probe.c core/uses.c core/damage.c core/report.c core/prune.c core/secrets.c core/store_folder.c
+  core/probe.c core/uses.c core/damage.c core/report.c core/prune.c core/secrets.c core/store_folder.c core/remains.c
+  core/tool_user.c
   LIBS atl_identity atl_pbs_format atl_proto OpenSSL::Crypto)
 target_include_directories(storage_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_create.c drivers/dir_remove.c
@@ -12,6 +13,7 @@ atl_service(storage-agent main.c storage.c job.c rpc_config.c rpc_node.c rpc_vol
 target_sources(atoll-storage-agent PRIVATE rpc_snippet.c)
 target_sources(storage_agent_drivers PRIVATE drivers/dir_bitmap.c)
 add_subdirectory(backup)
+add_subdirectory(remains)
 add_subdirectory(tests)
 target_sources(storage_agent_drivers PRIVATE drivers/dir_replica.c)
 target_sources(atoll-storage-agent PRIVATE rpc_replica.c)

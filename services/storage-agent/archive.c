@@ -34,8 +34,11 @@ static void *run_tar(void *user)
 {
     struct storage_archive *archive = user;
     const int fds[] = {archive->tar_fd, archive->folder};
-    const struct storage_run tar = {
-        .argv = archive->argv, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = archive->cancel};
+    const struct storage_run tar = {.argv = archive->argv,
+                                    .fds = fds,
+                                    .fd_count = ATL_COUNT(fds),
+                                    .cancel = archive->cancel,
+                                    .keeps_capabilities = true};
     enum atl_code code = storage_run(&tar, &archive->err);
     atl_assert((code == ATL_OK) == (archive->err.code == ATL_OK));
     (void)close(archive->tar_fd); /* the caller sees end of file */

@@ -100,6 +100,52 @@ static void begin_edit(struct storage_job *job, change_fn *apply, char **ret_con
     atl_edit_begin(job->agent->edits, &edit);
 }
 
+/* --- privileges --- */
+
+/* True if the request sets or deletes the setting, and so changes it. storage is NULL for a new one. */
+static bool changes_setting(struct storage_job *job, const struct storage_definition *storage,
+                            const Atoll__Storage__V1__Config *set, const char *removed, const char *name)
+{
+    const struct atl_message *table = &atl_msg_storage_v1_Config;
+    const char *before =
+        storage != NULL ? atl_message_text(table, &storage_settings(storage)->base, name, &job->arena) : NULL;
+    const char *after = set != NULL ? atl_message_text(table, &set->base, name, &job->arena) : NULL;
+    const struct atl_list names = atl_list_from_text(removed, &job->arena);
+    if (after == NULL)
+        return before != NULL && atl_list_has(&names, name);
+    return before == NULL || strcmp(before, after) != 0;
+}
+
+/* The agent reads and writes any folder for the users of a storage. */
+static enum atl_code check_folders(struct storage_job *job, const struct storage_definition *storage,
+                                   const Atoll__Storage__V1__Config *set, const char *removed)
+{
+    static const char *const modify[] = {"Sys.Modify", NULL};
+    static const char *const names[] = {"path", "content-dirs"};
+    struct atl_error cause = {0};
+    if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
+                               &cause) == ATL_OK)
+        return ATL_OK;
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (changes_setting(job, storage, set, removed, names[i]))
+            return atl_fail(&job->err, cause.code, names[i], "%s for option '%s'", cause.text, names[i]);
+    return ATL_OK;
+}
+
+/* The stored password goes only to the server for which it was given. */
+static enum atl_code check_server_change(struct storage_job *job, const struct storage_definition *storage,
+                                         const Atoll__Storage__V1__UpdateRequest *update)
+{
+    static const char *const names[] = {"server", "port", "fingerprint"};
+    if (update->config != NULL && update->config->password != NULL)
+        return ATL_OK;
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (changes_setting(job, storage, update->config, update->delete_, names[i]))
+            return atl_fail(&job->err, ATL_E_INVALID, "password", "give the password again to change %s",
+                            names[i]);
+    return ATL_OK;
+}
+
 /* --- create --- */
 
 static enum atl_code add_storage(struct storage_job *job, const struct storage_change *change)
@@ -144,7 +190,8 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
     const Atoll__Storage__V1__CreateRequest *create = (const void *)input;
     struct atl_buf text = {0};
     struct storage_change change = {.ret_text = &text, .errors = &job->errors, .err = &job->err};
-    if (is_server(create->type))
+    job->code = check_folders(job, NULL, create->config, NULL);
+    if (job->code == ATL_OK && is_server(create->type))
         prepare_new_server(job);
     if (job->code == ATL_OK)
         job->code = add_storage(job, &change);
@@ -189,7 +236,11 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
     reply->storage = update->storage;
     reply->type = atl_arena_strdup(&job->arena, storage != NULL ? storage->type_name : "");
     job->output = &reply->base;
-    if (storage != NULL && is_server(storage->type_name)) {
+    if (storage != NULL)
+        job->code = is_server(storage->type_name)
+                        ? check_server_change(job, storage, update)
+                        : check_folders(job, storage, update->config, update->delete_);
+    if (job->code == ATL_OK && storage != NULL && is_server(storage->type_name)) {
         Atoll__Storage__V1__UpdateRequest *copy = atl_arena_copy(&job->arena, update, sizeof *copy);
         struct storage_server_change *change = storage_server_prepare(job, update->storage, update->config);
         change->removed = update->delete_;

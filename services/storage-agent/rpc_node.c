@@ -149,8 +149,10 @@ static void rpc_get_status(struct atl_request *request, const ProtobufCMessage *
     if (job == NULL)
         return;
     storage_job_warn(job);
-    job->code = storage_config_require(&job->config, get->storage, &job->storage, &job->err);
-    if (job->code == ATL_OK && !storage_is_on_node(job->storage, job->agent->node))
+    job->storage = storage_config_find(&job->config, get->storage);
+    if (job->storage == NULL) /* clients match this text */
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "storage", "No such storage.");
+    else if (!storage_is_on_node(job->storage, job->agent->node))
         job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "storage '%s' is not available on node '%s'",
                              get->storage, job->agent->node);
     if (job->code != ATL_OK)
@@ -316,6 +318,29 @@ static void allocate_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
+struct guest_search {
+    uint32_t vmid;
+    bool is_found;
+};
+
+static void match_guest(const char *path, const struct atl_file *file, void *user)
+{
+    struct guest_search *search = user;
+    bool is_container = false;
+    (void)file;
+    search->is_found = search->is_found || storage_guest_of_path(path, &is_container) == search->vmid;
+}
+
+/* A volume may come before its guest. For an existing guest, only those who change its disks add one. */
+static enum atl_code check_owner(struct storage_job *job, const struct storage_volume *volume)
+{
+    struct guest_search search = {.vmid = volume->vmid};
+    if (storage_job_may_see(job, volume, NULL) == ATL_OK)
+        return ATL_OK;
+    atl_tree_cache_each(job->agent->tree_cache, "nodes/", match_guest, &search);
+    return search.is_found ? storage_job_may_see(job, volume, &job->err) : ATL_OK;
+}
+
 static void rpc_allocate(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Storage__V1__AllocateRequest *allocation = (const void *)input;
@@ -339,6 +364,8 @@ static void rpc_allocate(struct atl_request *request, const ProtobufCMessage *in
         job->code = storage_job_storage(job, allocation->storage, subvol ? STORAGE_ROOTDIR : STORAGE_IMAGES);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(job->storage, &options, plan, &job->err);
+    if (job->code == ATL_OK)
+        job->code = check_owner(job, &plan->volume);
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else

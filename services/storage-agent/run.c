@@ -2,12 +2,17 @@
 #include "run.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "core/tool_user.h"
 #include "io/process.h"
+#include "pure/arena.h"
 
-enum { OUTPUT_MAX = 4096 };
+enum { OUTPUT_MAX = 4096, PREFIX_MAX = 8, NOT_FOUND = 127 };
 
 struct run_op {
     const struct storage_run *run;
@@ -63,6 +68,8 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
         return atl_fail(err, ATL_E_DEADLINE, NULL, "%s took too long and was stopped", program);
     if (end->exit_status == 0 || end->exit_status == op->run->good_status)
         return ATL_OK;
+    if (end->exit_status == NOT_FOUND) /* from setpriv */
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
     const char *message = last_error_line(op->output);
     if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);
@@ -80,21 +87,64 @@ static void on_end(const struct atl_process_end *end, void *user)
         op->code = check_end(op, end, op->err);
 }
 
+static struct storage_tool_file describe_file(int fd)
+{
+    struct stat st = {0};
+    const bool is_written = (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
+    /* libvirt may leave a disk to root. The tool does not run as root, so the agent takes the disk back. */
+    if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && fchown(fd, geteuid(), (gid_t)-1) == 0)
+        st.st_uid = geteuid();
+    return (struct storage_tool_file){st.st_uid, st.st_gid, st.st_mode, is_written};
+}
+
+/* Puts setpriv before the command. */
+static const char *const *drop_capabilities(const struct storage_run *run, struct atl_arena *arena)
+{
+    struct storage_tool_file *files = atl_arena_array(arena, struct storage_tool_file, run->fd_count + 1);
+    const char *groups = atl_arena_format(arena, "--groups=%u", getegid());
+    for (unsigned int i = 0; i < run->fd_count; i++) {
+        files[i] = describe_file(run->fds[i]);
+        groups = atl_arena_format(arena, "%s,%" PRIu32, groups, files[i].gid);
+    }
+    uint32_t uid = 0;
+    const enum storage_tool_access access = storage_tool_user(files, run->fd_count, geteuid(), &uid);
+    const char *kept = access == STORAGE_TOOL_OVERRIDING ? "-all,+dac_override" : "-all";
+    size_t words = 0;
+    while (run->argv[words] != NULL)
+        words++;
+    const char **argv = atl_arena_array(arena, const char *, PREFIX_MAX + words + 1);
+    size_t count = 0;
+    argv[count++] = "setpriv";
+    argv[count++] = "--no-new-privs";
+    argv[count++] = atl_arena_format(arena, "--inh-caps=%s", kept);
+    argv[count++] = atl_arena_format(arena, "--ambient-caps=%s", kept);
+    if (geteuid() == 0) /* root gets this set at an exec */
+        argv[count++] = atl_arena_format(arena, "--bounding-set=%s", kept);
+    if (access == STORAGE_TOOL_AS_USER) {
+        argv[count++] = atl_arena_format(arena, "--reuid=%" PRIu32, uid);
+        argv[count++] = groups;
+    }
+    memcpy(argv + count, run->argv, words * sizeof *argv);
+    return argv;
+}
+
 enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
 {
     static const char *const env[] = {"LC_ALL=C", NULL};
     struct run_op op = {.run = run, .err = err};
     struct atl_error cause = {0};
-    const struct atl_process_options options = {.argv = run->argv,
-                                                .env = env,
-                                                .pass = run->fds,
-                                                .pass_count = run->fd_count,
-                                                .stdin_fd = run->filter != NULL ? run->filter->input : 0,
-                                                .timeout = run->timeout,
-                                                .cancel = run->cancel,
-                                                .on_output = run->filter != NULL ? on_data : on_messages,
-                                                .on_errors = on_messages,
-                                                .merges_errors = run->filter == NULL};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_process_options options = {
+        .argv = run->keeps_capabilities ? run->argv : drop_capabilities(run, &arena),
+        .env = env,
+        .pass = run->fds,
+        .pass_count = run->fd_count,
+        .stdin_fd = run->filter != NULL ? run->filter->input : 0,
+        .timeout = run->timeout,
+        .cancel = run->cancel,
+        .on_output = run->filter != NULL ? on_data : on_messages,
+        .on_errors = on_messages,
+        .merges_errors = run->filter == NULL};
     enum atl_code code = atl_process_wait(&options, on_end, &op, &cause);
     if (code != ATL_OK)
         return atl_fail(err, code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code, NULL, "%s", cause.text);

@@ -23,6 +23,7 @@ struct storage_run {
     atomic_uint *progress;               /* set to 1234 when the child prints "(12.34/100%)"; may be NULL */
     const struct storage_filter *filter; /* may be NULL */
     int good_status;                     /* an exit status other than 0 that also means success */
+    bool keeps_capabilities;             /* it sets owners; other programs get none (core/tool_user.h) */
 };
 
 /*

@@ -1,7 +1,10 @@
 /* Starts and stops the modules of storage-agent. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "io/log.h"
+#include "pure/replica_record.h"
+#include "remains/remains.h"
 #include "storage.h"
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
@@ -16,6 +19,8 @@ static void on_task_change(const struct atl_task_info *info, void *user)
     struct storage_agent *agent = user;
     if (agent->pusher != NULL)
         storage_pusher_task(agent->pusher, info);
+    if (info->state == ATL_TASK_STOPPED && strcmp(info->parts.type, "imgcopy") != 0)
+        storage_sweeper_wake(agent->sweeper);
 }
 
 static void sweep_storages(struct storage_job *job)
@@ -90,7 +95,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_driver_set_node(program->node);
     agent->tree_cache = atl_tree_cache_open(
         agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg",
-                                          "priv/storage/", "corosync.conf", "nodes/", NULL});
+                                          "priv/storage/", "corosync.conf", "nodes/", "jobs.cfg",
+                                          "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){
@@ -104,6 +110,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
+    agent->sweeper = storage_sweeper_new(agent);
     enum atl_code code = atl_tasks_open(&tasks, &agent->tasks, err);
     if (code == ATL_OK)
         code = storage_uploads_new(agent, &agent->uploads, err);
@@ -116,6 +123,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_volumes(agent);
     storage_serve_backups(agent);
     storage_serve_check(agent);
+    storage_serve_remains(agent);
     return ATL_OK;
 }
 
@@ -151,6 +159,7 @@ void storage_stop(void *self)
     atl_edits_free(&agent->edits);
     if (agent->tasks != NULL)
         atl_tasks_close(&agent->tasks);
+    storage_sweeper_free(&agent->sweeper);
     atl_authorizer_free(&agent->authorizer);
     atl_cluster_close(&agent->cluster);
     if (agent->tree_cache != NULL)

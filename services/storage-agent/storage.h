@@ -20,6 +20,7 @@
 struct storage_uploads;
 struct storage_copies;
 struct storage_pusher;
+struct storage_sweeper;
 
 struct storage_agent {
     struct atl_program *program;
@@ -39,6 +40,7 @@ struct storage_agent {
     struct storage_uploads *uploads;
     struct storage_copies *copies;
     struct storage_pusher *pusher;
+    struct storage_sweeper *sweeper;
     struct atl_edits *edits;
     unsigned int checks; /* running cluster checks */
     bool swept;          /* the sweep for leftovers was started */

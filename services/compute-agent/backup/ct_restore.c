@@ -25,6 +25,8 @@ struct restore_op { /* in the request's arena */
     Atoll__Lxc__V1__CreateRequest create;
     Atoll__Lxc__V1__TaskSpec *spec;
     bool replaces;
+    struct compute_ct_doc present; /* if it replaces */
+    bool revives;                  /* the backup is of a guest with this id */
     struct atl_error error;
 };
 
@@ -85,7 +87,8 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
                                                          .vmid = op->create.vmid,
                                                          .pool = op->create.pool,
                                                          .spec = &op->spec->base,
-                                                         .reserved = &op->spec->reserved};
+                                                         .reserved = &op->spec->reserved,
+                                                         .revives = op->revives};
     compute_guest_create(&options, &text);
 }
 
@@ -99,15 +102,24 @@ static enum atl_code check_config(struct restore_op *op, const struct compute_ct
     const struct atl_line *raw = NULL;
     const size_t raw_count = compute_ct_doc_raw(doc, &raw);
     struct compute_ct_plan plan;
-    enum atl_code code = ATL_OK;
-    if (!doc->now->config->unprivileged)
-        code = compute_ct_require_host_privilege(op->module, op->request, "unprivileged",
-                                                 "restoring a privileged container", err);
-    if (code == ATL_OK)
-        code = compute_ct_check_create(op->module, op->request, &op->create, err);
+    enum atl_code code = compute_ct_check_create(op->module, op->request, &op->create,
+                                                 op->replaces ? &op->present : NULL, doc->sections, err);
     return code == ATL_OK
                ? compute_ct_compile(doc->now->config, raw, raw_count, &host_info, op->arena, &plan, err)
                : code;
+}
+
+/* The caller may not change these, so the container keeps the present ones. */
+static void keep_host_settings(const struct restore_op *op, struct compute_ct_doc *doc)
+{
+    const Atoll__Lxc__V1__Config *given = op->create.config;
+    const struct atl_section *present = op->present.sections;
+    if (op->present.now->config->hookscript != NULL && (given == NULL || given->hookscript == NULL))
+        doc->now->config->hookscript = op->present.now->config->hookscript;
+    for (size_t i = present->unknown_count; i > 0; i--)
+        if (strncmp(present->unknown[i - 1].key, "lxc.", 4) == 0)
+            atl_section_add(doc->sections, present->unknown[i - 1].key, present->unknown[i - 1].value,
+                            op->arena);
 }
 
 static enum atl_code build_config(struct restore_op *op, const char *saved, struct atl_error *err)
@@ -117,7 +129,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     const struct compute_ct_restore restore = {.text = saved,
                                                .request = &given,
                                                .keeps_raw =
-                                                   require_privilege(op, "/", "Sys.Modify", NULL) == ATL_OK,
+                                                   compute_may_modify_host(op->module->compute, op->request),
                                                .random = random,
                                                .mac_prefix = compute_ct_mac_prefix(op->module, op->arena)};
     struct compute_ct_doc doc;
@@ -127,6 +139,8 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     enum atl_code code = compute_ct_restore_doc(&restore, op->arena, &doc, &dropped, err);
     if (code != ATL_OK)
         return code;
+    if (op->replaces && !restore.keeps_raw)
+        keep_host_settings(op, &doc);
     Atoll__Lxc__V1__Config *config = op->create.config = doc.now->config;
     config->tags = atl_tags_normalize(
         config->tags, compute_datacenter(op->module->compute, "tag-style", op->arena), op->arena);
@@ -193,10 +207,12 @@ static void on_place(const struct atl_reply *reply, void *user)
     enum atl_code code = reply->code == ATL_OK
                              ? check_place(op, place, &op->error)
                              : atl_fail(&op->error, reply->code, "ostemplate", "%s", reply->error.text);
-    if (code == ATL_OK)
-        compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
-    else
+    if (code != ATL_OK) {
         fail_request(op);
+        return;
+    }
+    op->revives = place->has_vmid && place->vmid == op->create.vmid;
+    compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
 }
 
 static enum atl_code check_source(const struct restore_op *op, struct atl_error *err)
@@ -206,9 +222,8 @@ static enum atl_code check_source(const struct restore_op *op, struct atl_error 
         return atl_fail(err, ATL_E_INVALID, op->create.password != NULL ? "password" : "ssh-public-keys",
                         "a restore keeps the logins of the backup");
     if (source[0] == '/')
-        return compute_is_root(op->request)
-                   ? ATL_OK
-                   : atl_fail(err, ATL_E_DENIED, "ostemplate", "only root@pam may restore from a path");
+        return compute_require_host(op->module->compute, op->request, "ostemplate", "a path of the host",
+                                    err);
     if (compute_ct_volume_store(source, op->arena) == NULL)
         return atl_fail(err, ATL_E_INVALID, "ostemplate",
                         "'%s' is not a backup such as local:backup/NAME.tar.zst", source);
@@ -221,23 +236,22 @@ static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
 {
     const struct compute_agent *compute = op->module->compute;
     const uint32_t vmid = op->create.vmid;
-    const char *path = guest_path(op, vmid);
-    struct compute_ct_doc doc;
+    const Atoll__Lxc__V1__Config *given = op->create.config;
     op->replaces = compute_guest_file(compute, &compute_ct_kind, vmid) != NULL;
     if (!op->replaces)
         return compute_ct_check_allocate(op->module, op->request, &op->create, err);
     if (!op->create.force)
         return compute_guest_fail_exists(&compute_ct_kind, compute->options.node, vmid, "vmid", err);
-    enum atl_code code = require_privilege(op, path, "VM.Allocate", NULL) == ATL_OK
-                             ? ATL_OK
-                             : require_privilege(op, path, "VM.Backup", err);
+    enum atl_code code =
+        compute_check_overwrite(compute, op->request, vmid, given != NULL ? &given->base : NULL,
+                                op->create.start || op->create.live_restore, err);
     if (code == ATL_OK)
-        code = compute_ct_load_doc(op->module, vmid, op->arena, &doc, err);
+        code = compute_ct_load_doc(op->module, vmid, op->arena, &op->present, err);
     if (code == ATL_OK && op->create.pool != NULL)
         atl_request_warn(op->request, "pool: an existing container stays in its pool");
-    return code == ATL_OK
-               ? compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(op->module, vmid) != NULL, err)
-               : code;
+    return code == ATL_OK ? compute_ct_check_replace(&op->present, vmid,
+                                                     compute_ct_refresh_guest(op->module, vmid) != NULL, err)
+                          : code;
 }
 
 void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "backup/vm_backup.h"
 #include "core/vm/request.h"
@@ -41,20 +42,6 @@ static enum atl_code check_allocate(const struct restore_op *op, struct atl_erro
     return require_privilege(op, "VM.Allocate", err);
 }
 
-/* The privilege on a pool lets a user create guests, but not overwrite those of others. */
-static enum atl_code check_overwrite(const struct restore_op *op, struct atl_error *err)
-{
-    const Atoll__Qemu__V1__CreateRequest *in = op->in;
-    if (require_privilege(op, "VM.Allocate", NULL) == ATL_OK)
-        return ATL_OK;
-    enum atl_code code = require_privilege(op, "VM.Backup", err);
-    if (code == ATL_OK && in->config != NULL && protobuf_c_message_get_packed_size(&in->config->base) > 0)
-        code = require_privilege(op, "VM.Allocate", err); /* for other settings than those of the backup */
-    if (code == ATL_OK && (in->start || in->live_restore))
-        code = require_privilege(op, "VM.PowerMgmt", err);
-    return code;
-}
-
 /* VM.Backup alone does not allow changing the firewall. */
 static void check_firewall(const struct restore_op *op)
 {
@@ -76,7 +63,9 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
         return check_allocate(op, err);
     if (!op->in->force)
         return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
-    enum atl_code code = check_overwrite(op, err);
+    enum atl_code code = compute_check_overwrite(compute, op->request, vmid,
+                                                 op->in->config != NULL ? &op->in->config->base : NULL,
+                                                 op->in->start || op->in->live_restore, err);
     if (code == ATL_OK)
         code = compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
     if (code == ATL_OK)
@@ -86,13 +75,42 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
     return code;
 }
 
+/* The caller may not change these, so the guest keeps the present ones. */
+static void keep_host_settings(const struct restore_op *op)
+{
+    Atoll__Qemu__V1__Config *config = op->plan.config;
+    const Atoll__Qemu__V1__Config *given = op->in->config;
+    if (op->present == NULL || compute_may_modify_host(op->qemu->compute, op->request))
+        return;
+    if (op->present->hookscript != NULL && (given == NULL || given->hookscript == NULL))
+        config->hookscript = op->present->hookscript;
+    if (op->present->args != NULL && (given == NULL || given->args == NULL))
+        config->args = op->present->args;
+}
+
+/* The settings of the request alone, before the storages and the backup are read. */
+static enum atl_code check_overrides(const struct restore_op *op, struct atl_error *err)
+{
+    if (op->in->config == NULL)
+        return ATL_OK;
+    const ProtobufCMessage *after = &op->in->config->base;
+    if (op->present != NULL) {
+        const struct compute_settings_change change = {
+            .table = &atl_msg_qemu_v1_Config, .next = &op->present->base, .set = after};
+        after = compute_settings_after(&change, atl_request_arena(op->request));
+    }
+    return compute_vm_check_config_permission(op->qemu, op->request, op->in->vmid, op->present,
+                                              (const void *)after, err);
+}
+
 static enum atl_code check_settings(struct restore_op *op, struct atl_error *err)
 {
     Atoll__Qemu__V1__CreateRequest whole = *op->in;
     whole.config = op->plan.config;
+    keep_host_settings(op);
     enum atl_code code =
-        compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, whole.config, err);
-    if (code == ATL_OK)
+        compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config, err);
+    if (code == ATL_OK && op->present == NULL)
         code = compute_vm_check_create_permission(op->qemu, op->request, &whole, err);
     if (code != ATL_OK)
         return code;
@@ -196,7 +214,9 @@ static void start_task(const struct restore_op *op, const Atoll__Backup__V1__Bac
                                                          .spec = &spec->base,
                                                          .reserved = &spec->reserved,
                                                          .task_type = "qmrestore",
-                                                         .task_vmid = in->vmid};
+                                                         .task_vmid = in->vmid,
+                                                         .revives =
+                                                             place->has_vmid && place->vmid == in->vmid};
     compute_guest_create(&options, &text);
 }
 
@@ -248,8 +268,7 @@ void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *requ
     compute_request_normalize(in->config, atl_request_arena(request));
     if (compute_check_pool_permission(qemu->compute, request, in->pool, &op->error) != ATL_OK ||
         compute_ha_check_add_permission(qemu->compute, request, in->ha_managed, &op->error) != ATL_OK ||
-        compute_vm_check_config_permission(qemu, request, in->vmid, in->config, &op->error) != ATL_OK ||
-        check_present(op, &op->error) != ATL_OK ||
+        check_present(op, &op->error) != ATL_OK || check_overrides(op, &op->error) != ATL_OK ||
         compute_vm_check_settings(qemu, request, in->vmid, in->config, &op->error) != ATL_OK)
         atl_request_fail(request, &op->error, NULL);
     else

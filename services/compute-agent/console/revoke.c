@@ -1,6 +1,7 @@
 /*
- * Stops the console sessions whose user has logged out, is no longer valid or has lost the privilege. It
- * reads the running tasks, so it also covers the sessions that began before a restart of the agent.
+ * Stops the console sessions whose user has logged out, has a new password or secret, is no longer valid or
+ * has lost the privilege. It reads the running tasks, so it also covers the sessions that began before a
+ * restart of the agent.
  */
 #include <string.h>
 
@@ -20,6 +21,8 @@ static bool is_allowed(const struct compute_console_module *module, const char *
     const char *user = strsep(&token, "!");
     const struct atl_principal principal = {.service = "api-gateway", .user = user, .token = token};
     const char *const privilege[] = {work->vmid != 0 ? "VM.Console" : "Sys.Console", NULL};
+    if (work->has_stamp && work->stamp != atl_acl_stamp(atl_authorizer_acl(authorizer), owner))
+        return false;
     return !atl_authorizer_is_logged_out(authorizer, work->session) &&
            atl_authorizer_require(authorizer, &principal, compute_console_path(module, work->vmid, arena),
                                   privilege, NULL) == ATL_OK;

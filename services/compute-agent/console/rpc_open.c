@@ -215,10 +215,12 @@ void compute_console_ct_term(struct atl_request *request, const ProtobufCMessage
 void compute_console_ct_enter(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Console__V1__EnterRequest *in = (const void *)input;
-    if (compute_is_root(request))
-        open_container(user, request, "shell", order_terminal(in->vmid));
+    struct compute_console_module *module = user;
+    struct atl_error error = {0};
+    if (compute_require_host(module->compute, request, NULL, "a shell without a login", &error) == ATL_OK)
+        open_container(module, request, "shell", order_terminal(in->vmid));
     else
-        refuse(request, ATL_E_DENIED, NULL, "Permission check failed (user != root@pam)");
+        atl_request_fail(request, &error, NULL);
 }
 
 /* --- the node --- */
@@ -232,8 +234,9 @@ static void open_shell(struct compute_console_module *module, struct atl_request
         refuse(request, ATL_E_UNIMPLEMENTED, "cmd", "installing Ceph is not implemented");
         return;
     }
-    if (!is_login && !compute_is_root(request)) {
-        refuse(request, ATL_E_DENIED, "cmd", "Permission check failed (user != root@pam)");
+    struct atl_error error = {0};
+    if (!is_login && compute_require_host(module->compute, request, "cmd", "an upgrade", &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
         return;
     }
     /* A transient unit runs the program outside the sandbox of the agent's unit. */

@@ -16,6 +16,7 @@
 #include "task/request.h"
 
 enum { SESSIONS_MAX = 256, USER_SESSIONS_MAX = 32, SPICE_TLS_PORT = 61000 };
+enum { RESERVED = 16 }; /* of the tickets and of the sessions, for users with Sys.Console on the node */
 enum { SCREEN_WIDTH = 800, SCREEN_HEIGHT = 592 }; /* 100 columns and 37 rows */
 
 #define POLL_PERIOD  (10 * ATL_MS)
@@ -97,6 +98,34 @@ static struct compute_console_ticket *choose_slot(struct compute_console_module 
     return spent;
 }
 
+static size_t count_free_slots(const struct compute_console_module *module)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < COMPUTE_CONSOLE_TICKETS; i++)
+        count += module->tickets[i].text == NULL || is_spent(&module->tickets[i]);
+    return count;
+}
+
+static size_t count_reserved(const struct compute_console_module *module, struct atl_request *request)
+{
+    static const char *const console[] = {"Sys.Console", NULL};
+    const char *path = compute_console_path(module, 0, atl_request_arena(request));
+    enum atl_code code = atl_authorizer_require(module->compute->authorizer, atl_request_principal(request),
+                                                path, console, NULL);
+    return code == ATL_OK ? 0 : RESERVED;
+}
+
+/* An unused ticket lives as long as its session, unless a user stops the task. */
+static size_t count_own_tickets(const struct compute_console_module *module, const char *user)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < COMPUTE_CONSOLE_TICKETS; i++) {
+        const struct compute_console_ticket *ticket = &module->tickets[i];
+        count += ticket->text != NULL && !is_spent(ticket) && atl_upid_same_user(ticket->user, user);
+    }
+    return count;
+}
+
 static enum atl_code check_limits(struct compute_console_module *module, struct atl_request *request,
                                   struct atl_error *err)
 {
@@ -111,12 +140,13 @@ static enum atl_code check_limits(struct compute_console_module *module, struct 
     for (size_t i = 0; i < count; i++) {
         bool is_console = compute_task_is_console(tasks[i].parts.type);
         all += is_console;
-        own += is_console && strcmp(tasks[i].parts.user, user) == 0;
+        own += is_console && atl_upid_same_user(tasks[i].parts.user, user);
     }
-    if (own >= USER_SESSIONS_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "%s already has %d consoles on this node; close one", user,
-                        USER_SESSIONS_MAX);
-    if (all >= SESSIONS_MAX || choose_slot(module) == NULL)
+    if (own >= USER_SESSIONS_MAX || count_own_tickets(module, user) >= USER_SESSIONS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "%.*s already has %d consoles on this node; close one",
+                        (int)strcspn(user, "!"), user, USER_SESSIONS_MAX);
+    const size_t reserved = count_reserved(module, request);
+    if (all + reserved >= SESSIONS_MAX || count_free_slots(module) <= reserved)
         return atl_fail(err, ATL_E_LIMIT, NULL, "too many consoles are open on this node, try again later");
     return ATL_OK;
 }
@@ -266,6 +296,8 @@ static void fill_ticket(struct compute_console_module *module, struct compute_co
     for (const char *const *word = order->argv; word != NULL && *word != NULL; word++)
         pb_console_work_add_argv(work, arena, NULL, atl_arena_strdup(arena, *word));
     pb_console_work_set_session(work, atl_request_principal(ticket->request)->session);
+    pb_console_work_set_stamp(work,
+                              atl_acl_stamp(atl_authorizer_acl(module->compute->authorizer), ticket->user));
     if (order->argv != NULL && order->kind != ATOLL__CONSOLE__V1__WORK__KIND__PROGRAM) {
         const struct compute_ct_module *containers =
             compute_module_state(module->compute, &compute_ct_module);

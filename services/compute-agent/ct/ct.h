@@ -119,35 +119,24 @@ void compute_ct_rpc_roll_back(struct atl_request *request, const ProtobufCMessag
 void compute_ct_rpc_feature(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user);
 
-/* Requires Sys.Modify on / for an action that reaches the host. Errors: ATL_E_DENIED, which names the action.
- */
-ATL_MUST_CHECK enum atl_code compute_ct_require_host_privilege(struct compute_ct_module *module,
-                                                               struct atl_request *request, const char *field,
-                                                               const char *action, struct atl_error *err);
-
 /* Checks a lock that a user sets. lock may be NULL. Errors: ATL_E_DENIED; ATL_E_INVALID only tasks set it. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_lock_permission(struct compute_ct_module *module,
                                                               struct atl_request *request, const char *lock,
                                                               struct atl_error *err);
 
-/*
- * Checks the caller's permission for settings that reach the host, storages and bridges.
- * Errors: ATL_E_DENIED; ATL_E_INVALID malformed volume; ATL_E_UNIMPLEMENTED.
- */
-ATL_MUST_CHECK enum atl_code compute_ct_check_config_permission(struct compute_ct_module *module,
-                                                                struct atl_request *request, uint32_t vmid,
-                                                                const Atoll__Lxc__V1__Config *config,
-                                                                bool unprivileged, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_check_volume_permission(struct compute_ct_module *module,
-                                                                struct atl_request *request, uint32_t vmid,
-                                                                const char *field, const char *volume,
-                                                                struct atl_error *err);
+/* Checks the form of the volumes, the hook script and the time zone. Errors: ATL_E_INVALID. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_values(const Atoll__Lxc__V1__Config *config,
+                                                     struct atl_arena *arena, struct atl_error *err);
 
-/* Checks the caller's permission for the options and settings of a new or restored container. */
+/*
+ * Checks the caller's permission for the options and settings of a new or restored container.
+ * present: the file that a restore replaces, or NULL. raw: the section with the new lxc.* lines, or NULL.
+ */
 ATL_MUST_CHECK enum atl_code compute_ct_check_create(struct compute_ct_module *module,
                                                      struct atl_request *request,
                                                      const Atoll__Lxc__V1__CreateRequest *create,
-                                                     struct atl_error *err);
+                                                     const struct compute_ct_doc *present,
+                                                     const struct atl_section *raw, struct atl_error *err);
 /* Requires VM.Allocate on the id or the pool. With `restore`, the rule in the proto also accepts VM.Backup.
  */
 ATL_MUST_CHECK enum atl_code compute_ct_check_allocate(struct compute_ct_module *module,

@@ -30,7 +30,7 @@ static bool require_unlocked(struct compute_ct_module *module, struct atl_reques
     struct atl_error error = {0};
     enum atl_code code = compute_ct_load_doc(module, vmid, atl_request_arena(request), ret_doc, &error);
     if (code == ATL_OK && skiplock)
-        code = compute_ct_require_host_privilege(module, request, "skiplock", "ignoring a lock", &error);
+        code = compute_require_host(module->compute, request, "skiplock", "ignoring a lock", &error);
     if (code == ATL_OK && !skiplock)
         code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(ret_doc), &error);
     if (code == ATL_OK)
@@ -230,7 +230,10 @@ void compute_ct_rpc_resize(struct atl_request *request, const ProtobufCMessage *
         code = atl_fail(&error, ATL_E_INVALID, "disk", "the container has no %s", in->disk);
     if (code == ATL_OK && disk != NULL) {
         const char *volume = atl_arena_strndup(atl_request_arena(request), disk, strcspn(disk, ","));
-        code = compute_ct_check_volume_permission(module, request, in->vmid, "disk", volume, &error);
+        code = compute_check_needs(
+            module->compute, request,
+            compute_volume_needs(&compute_ct_kind, in->vmid, "disk", volume, atl_request_arena(request)),
+            &error);
     }
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);

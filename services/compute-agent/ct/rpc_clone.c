@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/directory.h"
 #include "core/ct/slots.h"
@@ -43,22 +44,27 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
 }
 
 /* The caller needs the privileges that creating a container with the clone's settings would need. The
- * hook script is an exception, as for VMs: an administrator chose it, and the caller cannot change it. */
-static enum atl_code check_permissions(struct clone_op *op, struct atl_error *err)
+ * source's present hook script is an exception, as for VMs. */
+static enum atl_code check_permissions(struct clone_op *op, const struct compute_ct_doc *source,
+                                       struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     Atoll__Lxc__V1__Config *config = op->clone.now->config;
-    config->hookscript = NULL;
+    Atoll__Lxc__V1__Config inherited = pb_lxc_config();
+    inherited.hookscript = config->hookscript != NULL ? source->now->config->hookscript : NULL;
+    const struct compute_difference difference = {.kind = &compute_ct_kind,
+                                                  .vmid = op->in.newid,
+                                                  .before = &inherited.base,
+                                                  .after = &config->base,
+                                                  .raw_after = op->clone.sections,
+                                                  .brings_files = true};
     for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, arena); slot->name != NULL;
          slot++)
         *slot->volume = atl_arena_format(
             arena, "%s:1",
             op->in.storage != NULL ? op->in.storage : compute_ct_volume_store(*slot->volume, arena));
     enum atl_code code = compute_check_pool_permission(op->module->compute, op->request, op->in.pool, err);
-    if (code != ATL_OK)
-        return code;
-    return compute_ct_check_config_permission(op->module, op->request, op->in.newid, config,
-                                              config->unprivileged, err);
+    return code == ATL_OK ? compute_check_settings(op->module->compute, op->request, &difference, err) : code;
 }
 
 static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
@@ -76,7 +82,7 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
     const Atoll__Lxc__V1__CloneRequest request = op->in;
     bool running = compute_ct_refresh_guest(op->module, request.vmid) != NULL;
     code = compute_ct_clone_doc(&source, &request, running, &op->clone, err);
-    return code == ATL_OK ? check_permissions(op, err) : code;
+    return code == ATL_OK ? check_permissions(op, &source, err) : code;
 }
 
 void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user)

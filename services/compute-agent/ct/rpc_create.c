@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
@@ -191,9 +192,11 @@ static void query_storages(void *user)
     path.volid = create_op->create.ostemplate;
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = create_op->create.vmid;
-    create_op->waiting = 2;
-    (void)atl_bus_call(create_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
-                       &options, on_template_reply, create_op);
+    create_op->template_path = path.volid[0] == '/' ? path.volid : NULL;
+    create_op->waiting = create_op->template_path != NULL ? 1 : 2;
+    if (create_op->template_path == NULL)
+        (void)atl_bus_call(create_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
+                           &options, on_template_reply, create_op);
     (void)atl_bus_call(create_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
                        &options, on_volume_list, create_op);
     query_storage(create_op, create_op->create.storage != NULL ? "storage" : "rootfs",
@@ -289,10 +292,20 @@ static enum atl_code check_id_free(struct create_op *create_op, struct atl_error
 }
 
 enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct atl_request *request,
-                                      const Atoll__Lxc__V1__CreateRequest *create, struct atl_error *err)
+                                      const Atoll__Lxc__V1__CreateRequest *create,
+                                      const struct compute_ct_doc *present, const struct atl_section *raw,
+                                      struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
     const Atoll__Lxc__V1__Config *config = create->config;
+    const struct compute_difference difference = {.kind = &compute_ct_kind,
+                                                  .vmid = create->vmid,
+                                                  .before =
+                                                      present != NULL ? &present->now->config->base : NULL,
+                                                  .after = &config->base,
+                                                  .raw_before = present != NULL ? present->sections : NULL,
+                                                  .raw_after = raw,
+                                                  .brings_files = true};
     if (config->n_unused > 0)
         return atl_fail(err, ATL_E_INVALID,
                         atl_arena_format(arena, "unused%" PRIu32, config->unused[0]->index),
@@ -304,9 +317,9 @@ enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct a
         code = compute_check_pool_permission(module->compute, request, create->pool, err);
     if (code == ATL_OK)
         code = compute_ha_check_add_permission(module->compute, request, create->ha_managed, err);
-    return code == ATL_OK ? compute_ct_check_config_permission(module, request, create->vmid, config,
-                                                               config->unprivileged, err)
-                          : code;
+    if (code == ATL_OK)
+        code = compute_ct_check_values(config, arena, err);
+    return code == ATL_OK ? compute_check_settings(module->compute, request, &difference, err) : code;
 }
 
 enum atl_code compute_ct_check_allocate(struct compute_ct_module *module, struct atl_request *request,
@@ -324,6 +337,28 @@ enum atl_code compute_ct_check_allocate(struct compute_ct_module *module, struct
                                   atl_arena_format(arena, "/vms/%" PRIu32, create->vmid), allocate, err);
 }
 
+static enum atl_code check_template(const struct create_op *create_op, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(create_op->request);
+    const struct compute_agent *compute = create_op->module->compute;
+    const char *template = create_op->create.ostemplate;
+    if (template[0] == '/') {
+        struct stat info;
+        enum atl_code code =
+            compute_require_host(compute, create_op->request, "ostemplate", "a path of the host", err);
+        if (code != ATL_OK || (stat(template, &info) == 0 && S_ISREG(info.st_mode)))
+            return code;
+        return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not a file on node '%s'", template,
+                        compute->options.node);
+    }
+    const char *store = compute_ct_volume_store(template, arena);
+    if (store == NULL || compute_ct_volume_kind(template) != COMPUTE_CT_VOLUME_EXISTING)
+        return atl_fail(err, ATL_E_INVALID, "ostemplate",
+                        "'%s' is not a template such as local:vztmpl/NAME.tar.zst", template);
+    return atl_authorizer_require(compute->authorizer, atl_request_principal(create_op->request),
+                                  atl_arena_format(arena, "/storage/%s", store), audit_store, err);
+}
+
 static enum atl_code check_request(struct create_op *create_op, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(create_op->request);
@@ -331,16 +366,10 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     struct compute_ct_host_info host_info =
         compute_ct_read_host_info(create_op->module, create_op->create.vmid, arena);
     struct compute_ct_plan plan;
-    const char *store = compute_ct_volume_store(create_op->create.ostemplate, arena);
-    if (store == NULL || compute_ct_volume_kind(create_op->create.ostemplate) != COMPUTE_CT_VOLUME_EXISTING)
-        return atl_fail(err, ATL_E_INVALID, "ostemplate",
-                        "'%s' is not a template such as local:vztmpl/NAME.tar.zst",
-                        create_op->create.ostemplate);
-    enum atl_code code = atl_authorizer_require(
-        create_op->module->compute->authorizer, atl_request_principal(create_op->request),
-        atl_arena_format(arena, "/storage/%s", store), audit_store, err);
+    enum atl_code code = check_template(create_op, err);
     if (code == ATL_OK)
-        code = compute_ct_check_create(create_op->module, create_op->request, &create_op->create, err);
+        code = compute_ct_check_create(create_op->module, create_op->request, &create_op->create, NULL, NULL,
+                                       err);
     return code == ATL_OK ? compute_ct_compile(config, NULL, 0, &host_info, arena, &plan, err) : code;
 }
 

@@ -119,12 +119,36 @@ void compute_ct_rpc_delete_snapshot(struct atl_request *request, const ProtobufC
     compute_ct_start_task(user, request, "vzdelsnapshot", spec);
 }
 
+static enum atl_code check_rollback(const struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Guest__V1__RollbackRequest *in, struct atl_error *err)
+{
+    struct compute_ct_doc doc;
+    enum atl_code code = compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err);
+    if (code != ATL_OK)
+        return code;
+    const struct compute_snapshots file = compute_ct_snapshots(&doc);
+    const struct compute_difference difference = {
+        .kind = &compute_ct_kind,
+        .vmid = in->vmid,
+        .before = &doc.now->config->base,
+        .after = &compute_ct_doc_section(&doc, in->snapname)->config->base,
+        .raw_before = doc.sections,
+        .raw_after = compute_snapshots_find(&file, in->snapname),
+        .owns_volumes = true};
+    return compute_check_settings(module->compute, request, &difference, err);
+}
+
 void compute_ct_rpc_roll_back(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Guest__V1__RollbackRequest *in = (const void *)input;
     Atoll__Lxc__V1__TaskSpec *spec = require_snapshot(user, request, in->vmid, in->snapname, true);
     if (spec == NULL)
         return;
+    struct atl_error error = {0};
+    if (check_rollback(user, request, in, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
     pb_lxc_task_spec_set_restart(spec, in->start);
     compute_ct_start_task(user, request, "vzrollback", spec);
 }

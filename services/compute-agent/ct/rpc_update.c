@@ -166,8 +166,8 @@ static bool deletes_lock(const Atoll__Lxc__V1__UpdateConfigRequest *in)
 static enum atl_code remove_lock(struct update_op *update_op)
 {
     struct atl_error *err = &update_op->error;
-    enum atl_code code = compute_ct_require_host_privilege(update_op->module, update_op->request, "delete",
-                                                           "removing a lock", err);
+    enum atl_code code = compute_require_host(update_op->module->compute, update_op->request, "delete",
+                                              "removing a lock", err);
     if (code != ATL_OK)
         return code;
     /* The recovery of an interrupted migration needs the lock; the sweep starts its task. */
@@ -372,6 +372,24 @@ static enum atl_code check_rootfs(struct update_op *update_op)
     return ATL_OK;
 }
 
+static enum atl_code check_privileges(struct update_op *update_op)
+{
+    const Atoll__Lxc__V1__UpdateConfigRequest *in = update_op->in;
+    const struct compute_settings_change change = {.table = &atl_msg_lxc_v1_Config,
+                                                   .current = &update_op->doc.now->config->base,
+                                                   .next = &compute_ct_doc_desired(&update_op->doc)->base,
+                                                   .set = in->config != NULL ? &in->config->base : NULL,
+                                                   .remove = in->delete_,
+                                                   .revert = in->revert};
+    const struct compute_difference difference = {
+        .kind = &compute_ct_kind,
+        .vmid = in->vmid,
+        .before = change.next,
+        .after = compute_settings_after(&change, atl_request_arena(update_op->request))};
+    return compute_check_settings(update_op->module->compute, update_op->request, &difference,
+                                  &update_op->error);
+}
+
 static void on_hookscript_found(void *user)
 {
     next_volume(user);
@@ -392,12 +410,12 @@ void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMe
     if (code == ATL_OK && !atl_random_bytes(update_op->random, sizeof update_op->random))
         code = atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
     if (code == ATL_OK && set != NULL) {
-        const Atoll__Lxc__V1__Config *now = update_op->doc.now->config;
         update_op->in->config->tags =
             atl_tags_normalize(set->tags, compute_datacenter(module->compute, "tag-style", arena), arena);
-        code = compute_ct_check_config_permission(module, request, update_op->in->vmid, set,
-                                                  now->has_unprivileged && now->unprivileged, err);
+        code = compute_ct_check_values(set, arena, err);
     }
+    if (code == ATL_OK)
+        code = check_privileges(update_op);
     if (code == ATL_OK)
         code = compute_ct_load_doc(module, update_op->in->vmid, arena, &update_op->before, err);
     if (code == ATL_OK)

@@ -106,7 +106,7 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec
     if (request != NULL && request->has_destroy_unreferenced_disks && request->destroy_unreferenced_disks)
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
-    code = compute_guest_delete_file(&worker.guest, err);
+    code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
     if (code == ATL_OK && worker.spec->purge_jobs)
         compute_guest_purge_jobs(task, worker.vmid);
     return code;

@@ -27,6 +27,8 @@ struct compute_vm_start {
  * repairs: a list of locks that the operation takes over if no task is active.
  */
 bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs);
+/* Requires Datastore.AllocateSpace, or sets `error`. storage: its name, or a volume on it. */
+bool compute_vm_may_allocate(struct compute_vm_start *start, const char *storage);
 /* Answers the request with `error` if it is set, and otherwise starts the task. */
 void compute_vm_start_operation(struct compute_vm_start *start);
 

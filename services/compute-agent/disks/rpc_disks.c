@@ -14,8 +14,7 @@ static bool require(struct compute_vm_start *start, const char *path, const char
                                   path, (const char *const[]){privilege, NULL}, &start->error) == ATL_OK;
 }
 
-/* storage: its name, or a volume on it. */
-static bool may_allocate(struct compute_vm_start *start, const char *storage)
+bool compute_vm_may_allocate(struct compute_vm_start *start, const char *storage)
 {
     const char *path = atl_arena_format(atl_request_arena(start->request), "/storage/%.*s",
                                         (int)strcspn(storage, ":"), storage);
@@ -30,7 +29,9 @@ static bool refuse(struct compute_vm_start *start, const char *field, const char
 
 /* --- clone --- */
 
-/* The clone needs the privileges for its storages, bridges and host devices, but not for the source's disks.
+/*
+ * The clone needs the privileges of a new VM, except for the source's volumes. It also inherits the present
+ * hook script and snippets: an administrator chose them, and the caller cannot change them.
  */
 static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__CloneRequest *in,
                       Atoll__Qemu__V1__Config *config)
@@ -42,14 +43,16 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
             return refuse(
                 start, "vmid",
                 atl_arena_format(arena, "cannot clone %s: it is a file or device of the host", disk->name));
-        if (is_copied && !may_allocate(start, in->storage != NULL ? in->storage : disk->volid))
+        if (is_copied && !compute_vm_may_allocate(start, in->storage != NULL ? in->storage : disk->volid))
             return false;
         if (is_copied || strchr(disk->volid, ':') != NULL)
             compute_setting_clear(config, disk->name);
     }
-    config->hookscript = config->args = NULL;
-    compute_setting_clear(config, "cicustom");
-    return compute_vm_check_config_permission(start->qemu, start->request, in->newid, config,
+    const Atoll__Qemu__V1__Config *source = start->file.main->config;
+    Atoll__Qemu__V1__Config inherited = pb_qemu_config();
+    inherited.hookscript = config->hookscript != NULL ? source->hookscript : NULL;
+    inherited.cicustom = source->cicustom;
+    return compute_vm_check_config_permission(start->qemu, start->request, in->newid, &inherited, config,
                                               &start->error) == ATL_OK &&
            compute_check_pool_permission(start->qemu->compute, start->request, in->pool, &start->error) ==
                ATL_OK;
@@ -158,7 +161,7 @@ static bool check_move(struct compute_vm_start *start, const Atoll__Qemu__V1__Mo
         return refuse(start, "target-vmid", "must be another guest");
     if (in->has_target_vmid
             ? !require(start, atl_arena_format(arena, "/vms/%" PRIu32, in->target_vmid), "VM.Config.Disk")
-            : !may_allocate(start, in->storage))
+            : !compute_vm_may_allocate(start, in->storage))
         return false;
     if (compute_disk_find(start->file.main->config, in->disk, arena) == NULL) {
         (void)atl_fail(&start->error, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
@@ -218,7 +221,7 @@ void compute_vm_hibernate(struct atl_request *request, const ProtobufCMessage *i
         start.spec->storage = in->statestorage != NULL
                                   ? in->statestorage
                                   : compute_memory_storage(start.file.main->config, start.file.arena);
-        if (may_allocate(&start, start.spec->storage) &&
+        if (compute_vm_may_allocate(&start, start.spec->storage) &&
             compute_ha_managed(start.qemu->compute, &compute_vm_kind, in->vmid))
             (void)refuse(&start, "todisk", "high availability would start the guest again");
     }

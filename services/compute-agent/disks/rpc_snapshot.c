@@ -107,6 +107,9 @@ static void rpc_snapshot(struct atl_request *request, const ProtobufCMessage *in
         start.spec->operation->snapname = in->snapname;
         start.spec->operation->description = in->description;
         start.spec->operation->has_vmstate = start.spec->operation->vmstate = in->vmstate;
+        if (in->vmstate && compute_vm_state(user, in->vmid) != COMPUTE_STOPPED)
+            (void)compute_vm_may_allocate(&start,
+                                          compute_memory_storage(start.file.main->config, start.file.arena));
     }
     compute_vm_start_operation(&start);
 }
@@ -124,13 +127,25 @@ static void rpc_delete(struct atl_request *request, const ProtobufCMessage *inpu
     compute_vm_start_operation(&start);
 }
 
+static bool may_roll_back(struct compute_vm_start *start, const char *name)
+{
+    const Atoll__Qemu__V1__File *snapshot = compute_vm_find_settings(&start->file, name, true, &start->error);
+    if (snapshot == NULL)
+        return false;
+    const struct compute_difference difference = {.kind = &compute_vm_kind,
+                                                  .vmid = start->vmid,
+                                                  .before = &start->file.main->config->base,
+                                                  .after = &snapshot->config->base,
+                                                  .owns_volumes = true};
+    return compute_check_settings(start->qemu->compute, start->request, &difference, &start->error) == ATL_OK;
+}
+
 static void rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Guest__V1__RollbackRequest *in = (const void *)input;
     struct compute_vm_start start = {
         .qemu = user, .request = request, .type = "qmrollback", .vmid = in->vmid};
-    if (compute_vm_prepare_operation(&start, "rollback") &&
-        compute_vm_find_settings(&start.file, in->snapname, true, &start.error) != NULL) {
+    if (compute_vm_prepare_operation(&start, "rollback") && may_roll_back(&start, in->snapname)) {
         start.spec->operation->snapname = in->snapname;
         start.spec->has_start = start.spec->start = in->start;
     }

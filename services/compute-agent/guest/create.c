@@ -3,6 +3,8 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "io/log.h"
+#include "pure/retired.h"
+#include "tree/cache_text.h"
 #include "tree/txn.h"
 
 struct reserve_op { /* in the request's arena */
@@ -66,6 +68,39 @@ static void on_reserved(const struct atl_txn_result *result, void *user)
     atl_request_fail(options->request, &op->error, NULL);
 }
 
+/* Whoever gets the id of a deleted guest also gets its backups and volumes. */
+static enum atl_code claim_id(const struct compute_guest_create_options *options, struct atl_txn *txn,
+                              struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(options->request);
+    const struct atl_principal *principal = atl_request_principal(options->request);
+    const char *path = atl_retired_path(options->vmid, arena);
+    const struct atl_file *file = atl_tree_cache_get(options->compute->tree_cache, path);
+    const struct atl_retired retired = atl_retired_read(atl_tree_cache_plain(file), arena);
+    struct atl_subject subject;
+    if (principal->user == NULL)
+        return ATL_OK;
+    enum atl_code code = atl_authorizer_subject(options->compute->authorizer, principal, &subject, err);
+    if (code != ATL_OK)
+        return code;
+    code = atl_retired_check(&retired, options->vmid, &subject, arena, file != NULL ? err : NULL);
+    if (file == NULL) {
+        if (code != ATL_OK) /* another node may just have deleted such a guest */
+            atl_txn_absent(txn, path);
+        return ATL_OK;
+    }
+    if (code == ATL_OK && options->revives) {
+        atl_txn_exists(txn, path);
+        atl_txn_delete(txn, path);
+    } else if (code == ATL_OK && retired.storages.count > 0) {
+        atl_request_warn(options->request,
+                         "vmid: a deleted guest with this id may have left backups or volumes on %s; the "
+                         "users of the new guest can read them",
+                         atl_list_to_text(&retired.storages, arena));
+    }
+    return code;
+}
+
 void compute_guest_create(const struct compute_guest_create_options *options, const struct atl_buf *text)
 {
     struct reserve_op *op = atl_arena_new(atl_request_arena(options->request), struct reserve_op);
@@ -73,6 +108,10 @@ void compute_guest_create(const struct compute_guest_create_options *options, co
     compute_guest_path(options->kind, options->compute->options.node, options->vmid, op->path);
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
+    if (claim_id(options, &txn, &op->error) != ATL_OK) {
+        atl_request_fail(options->request, &op->error, NULL);
+        return;
+    }
     atl_txn_absent(&txn, op->path);
     atl_txn_put_guest(&txn, op->path, text->data, text->length, options->pool);
     atl_txn_send(options->compute->bus, &txn, COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_reserved, op);

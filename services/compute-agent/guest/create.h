@@ -19,12 +19,14 @@ struct compute_guest_create_options {
     const char *task_type;               /* NULL: the create task of the kind */
     uint32_t task_vmid;                  /* the guest that the task is named after, if task_type is set */
     char *const *warnings;               /* added to a successful answer; NULL-terminated, or NULL */
+    bool revives;                        /* it restores a backup of the deleted guest that had this id */
 };
 
 /*
  * Creates the guest's file from `text`, which must contain `lock: create`, starts the create task and answers
  * the request with its UPID. If the task cannot start, deletes the file unless it has changed.
- * Errors in the answer: ATL_E_EXISTS the id is in use; ATL_E_ABSENT no such pool.
+ * Errors in the answer: ATL_E_EXISTS the id is in use; ATL_E_ABSENT no such pool; ATL_E_DENIED the id is
+ * retired (pure/retired.h).
  */
 void compute_guest_create(const struct compute_guest_create_options *options, const struct atl_buf *text);
 

@@ -9,6 +9,61 @@ bool compute_is_root(const struct atl_request *request)
     return principal->user == NULL || (strcmp(principal->user, "root@pam") == 0 && principal->token == NULL);
 }
 
+enum atl_code compute_check_needs(const struct compute_agent *compute, const struct atl_request *request,
+                                  const struct compute_need *needs, struct atl_error *err)
+{
+    for (const struct compute_need *need = needs; need->path != NULL; need++) {
+        struct atl_error cause = {0};
+        enum atl_code code = atl_authorizer_require(compute->authorizer, atl_request_principal(request),
+                                                    need->path, need->any, &cause);
+        if (code != ATL_OK && need->reason != NULL)
+            return atl_fail(err, code, need->field, "%s for %s", cause.text, need->reason);
+        if (code != ATL_OK)
+            return atl_fail(err, code, NULL, "%s", cause.text);
+    }
+    return ATL_OK;
+}
+
+enum atl_code compute_check_settings(const struct compute_agent *compute, struct atl_request *request,
+                                     const struct compute_difference *difference, struct atl_error *err)
+{
+    return compute_check_needs(compute, request,
+                               compute_settings_needs(difference, atl_request_arena(request)), err);
+}
+
+enum atl_code compute_require_host(const struct compute_agent *compute, const struct atl_request *request,
+                                   const char *field, const char *action, struct atl_error *err)
+{
+    static const char *const modify[] = {"Sys.Modify", NULL};
+    const struct compute_need needs[] = {{.path = "/", .any = modify, .field = field, .reason = action}, {0}};
+    return compute_check_needs(compute, request, needs, err);
+}
+
+bool compute_may_modify_host(const struct compute_agent *compute, const struct atl_request *request)
+{
+    return compute_require_host(compute, request, NULL, NULL, NULL) == ATL_OK;
+}
+
+static enum atl_code require_on_guest(const struct compute_agent *compute, struct atl_request *request,
+                                      uint32_t vmid, const char *privilege, struct atl_error *err)
+{
+    return atl_authorizer_require(compute->authorizer, atl_request_principal(request),
+                                  atl_arena_format(atl_request_arena(request), "/vms/%" PRIu32, vmid),
+                                  (const char *const[]){privilege, NULL}, err);
+}
+
+enum atl_code compute_check_overwrite(const struct compute_agent *compute, struct atl_request *request,
+                                      uint32_t vmid, const ProtobufCMessage *settings, bool starts,
+                                      struct atl_error *err)
+{
+    if (require_on_guest(compute, request, vmid, "VM.Allocate", NULL) == ATL_OK)
+        return ATL_OK;
+    enum atl_code code = require_on_guest(compute, request, vmid, "VM.Backup", err);
+    if (code == ATL_OK && settings != NULL && protobuf_c_message_get_packed_size(settings) > 0)
+        code = require_on_guest(compute, request, vmid, "VM.Allocate", err);
+    return code == ATL_OK && starts ? require_on_guest(compute, request, vmid, "VM.PowerMgmt", err) : code;
+}
+
 enum atl_code compute_check_bridge_permission(struct compute_agent *compute, struct atl_request *request,
                                               const char *bridge, int64_t tag, struct atl_error *err)
 {

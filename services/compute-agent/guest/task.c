@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/remains.msg.h"
+#include "pure/retired.h"
 #include "tree/txn.h"
 
 enum { LOCK_TTL_MS = 60000 };
@@ -22,9 +24,9 @@ enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct a
     return code == ATL_E_ABSENT ? compute_guest_fail_absent(path, err) : code;
 }
 
-/* text NULL: deletes the file. */
+/* text NULL: deletes the file. retired: the record of its id, or NULL. */
 static enum atl_code change_file(struct compute_guest_task *guest, const struct atl_buf *text,
-                                 struct atl_error *err)
+                                 const char *retired, struct atl_error *err)
 {
     const char *path = guest->file.path;
     atl_assert(path != NULL); /* the file was read */
@@ -38,6 +40,8 @@ static enum atl_code change_file(struct compute_guest_task *guest, const struct 
         atl_txn_put(&txn, path, text->data, text->length);
     else
         atl_txn_delete(&txn, path);
+    if (retired != NULL)
+        atl_txn_put(&txn, atl_retired_path(guest->vmid, guest->arena), retired, strlen(retired));
     struct atl_bus *bus = NULL;
     struct atl_revision revision = {0};
     enum atl_code code = atl_task_bus(guest->task, &bus, err);
@@ -54,12 +58,33 @@ enum atl_code compute_guest_write_file(struct compute_guest_task *guest, const s
                                        struct atl_error *err)
 {
     atl_assert(text != NULL);
-    return change_file(guest, text, err);
+    return change_file(guest, text, NULL, err);
 }
 
 enum atl_code compute_guest_delete_file(struct compute_guest_task *guest, struct atl_error *err)
 {
-    return change_file(guest, NULL, err);
+    return change_file(guest, NULL, NULL, err);
+}
+
+enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, struct atl_error *err)
+{
+    Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Remains_DescribeId, .input = &request.base, .to_the_end = true};
+    const ProtobufCMessage *output = NULL;
+    pb_storage_find_remains_request_set_vmid(&request, guest->vmid);
+    pb_storage_find_remains_request_set_ignores_jobs(&request, purges_jobs);
+    /* Without an answer, a record without owners protects the id until storage-agent has looked. */
+    const char *record =
+        atl_task_call_at(guest->task, &call, guest->arena, &output, NULL) == ATL_OK
+            ? ((const Atoll__Storage__V1__DescribeIdReply *)output)->record
+            : atl_retired_write(&(const struct atl_retired){.time = atl_clock_wall_seconds()}, guest->arena);
+    enum atl_code code = change_file(guest, NULL, record, err);
+    if (code == ATL_OK && record != NULL)
+        atl_task_log(guest->task,
+                     "id %" PRIu32 " stays reserved while its backups, volumes, replicas or jobs exist",
+                     guest->vmid);
+    return code;
 }
 
 enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest, bool wait_for_quorum,

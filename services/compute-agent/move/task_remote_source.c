@@ -248,7 +248,7 @@ static enum atl_code remove_guest(struct source *source, struct atl_error *err)
 {
     for (size_t i = 0; i < source->guest.volume_count; i++)
         (void)compute_guest_free_volumes(source->task, &source->guest.volumes[i].volid, 1); /* it warns */
-    return compute_guest_delete_file(source->task, err);
+    return compute_guest_retire(source->task, false, err);
 }
 
 static enum atl_code finish_move(struct source *source, struct atl_error *err)

@@ -195,7 +195,7 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
             compute_ha_check_add_permission(qemu->compute, create_op->request,
                                             create_op->in->has_ha_managed && create_op->in->ha_managed, err);
     if (code == ATL_OK)
-        code = compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid,
+        code = compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid, NULL,
                                                   create_op->config, err);
     if (code == ATL_OK)
         code = compute_vm_check_create_permission(qemu, create_op->request, create_op->in, err);
@@ -357,8 +357,9 @@ static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_req
         return atl_fail(err, ATL_E_STATE, "disk", "'%s' has a fixed size", in->disk);
     if (drive == NULL)
         return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
-    const struct compute_vm_use use = {.vmid = in->vmid, .name = "disk", .volid = drive->file};
-    code = compute_vm_check_volume_permission(qemu, request, &use, err);
+    code = compute_check_needs(qemu->compute, request,
+                               compute_volume_needs(&compute_vm_kind, in->vmid, "disk", drive->file, arena),
+                               err);
     if (code != ATL_OK)
         return code;
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);

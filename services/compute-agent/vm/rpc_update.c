@@ -170,9 +170,6 @@ static enum atl_code check_permissions(struct update *update, struct atl_error *
     if (code == ATL_OK)
         code = compute_vm_check_lock_permission(update->qemu, update->request, update->set_lock, err);
     if (code == ATL_OK)
-        code =
-            compute_vm_check_config_permission(update->qemu, update->request, update->vmid, update->set, err);
-    if (code == ATL_OK)
         code = compute_vm_check_change_permission(update->qemu, update->request, update->vmid, update->set,
                                                   update->remove, update->revert, err);
     return code == ATL_OK

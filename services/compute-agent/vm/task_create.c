@@ -187,7 +187,7 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, const uint8_t *spec
     if (worker.spec->has_unreferenced && worker.spec->unreferenced)
         code = compute_guest_free_unreferenced(&worker.guest, &all, err);
     if (code == ATL_OK)
-        code = compute_guest_delete_file(&worker.guest, err);
+        code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
     if (code == ATL_OK && worker.spec->purge_jobs)
         compute_guest_purge_jobs(task, worker.spec->vmid);
     compute_vm_release_devices(&worker);

@@ -90,25 +90,15 @@ ATL_MUST_CHECK enum atl_code compute_vm_check_create_permission(const struct com
                                                                 struct atl_request *request,
                                                                 const Atoll__Qemu__V1__CreateRequest *in,
                                                                 struct atl_error *err);
-/* The use of a volume in a drive, for the permission check. */
-struct compute_vm_use {
-    uint32_t vmid;
-    const char *name;  /* drive name */
-    const char *volid; /* or a host path; NULL and "none" need no privilege */
-    bool reads;        /* the volume is only read */
-};
-ATL_MUST_CHECK enum atl_code compute_vm_check_volume_permission(struct compute_vm_module *qemu,
-                                                                struct atl_request *request,
-                                                                const struct compute_vm_use *use,
-                                                                struct atl_error *err);
-/* The checks behind `code: true` in the proto: storages, bridges, custom arguments and host files. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_config_permission(struct compute_vm_module *qemu,
+/* compute_check_settings() for a VM. before is NULL for a new one. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_config_permission(const struct compute_vm_module *qemu,
                                                                 struct atl_request *request, uint32_t vmid,
-                                                                const Atoll__Qemu__V1__Config *config,
+                                                                const Atoll__Qemu__V1__Config *before,
+                                                                const Atoll__Qemu__V1__Config *after,
                                                                 struct atl_error *err);
 /*
- * Checks a change of existing settings. Changing or removing a CD-ROM drive needs VM.Config.CDROM, any other
- * drive VM.Config.Disk. remove, revert: lists of names, or NULL.
+ * Checks a change with compute_check_settings(). Changing or removing a CD-ROM drive also needs
+ * VM.Config.CDROM, any other drive VM.Config.Disk. remove, revert: lists of names, or NULL.
  */
 ATL_MUST_CHECK enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
                                                                 struct atl_request *request, uint32_t vmid,

@@ -45,6 +45,14 @@ static void store_info(struct atl_request *request, const struct compute_drive *
                          info->format);
 }
 
+/* A header of these formats can name any file of the host. storage-agent also refuses them at a start. */
+static bool is_image_to_import(const Atoll__Qemu__V1__Drive *drive,
+                               const Atoll__Storage__V1__VolumeInfo *info)
+{
+    return drive->import_from == NULL && compute_drive_is_content(drive) &&
+           compute_list_has("qcow2,vmdk", info->format);
+}
+
 static void on_path_reply(const struct atl_reply *reply, void *user)
 {
     struct lookup *lookup = user;
@@ -53,6 +61,9 @@ static void on_path_reply(const struct atl_reply *reply, void *user)
         fail_request(lookup, reply->code, reply->error.text);
     } else if (strcmp(info->format, "subvol") == 0) {
         fail_request(lookup, ATL_E_INVALID, "the volume is a folder of a container, not a disk image");
+    } else if (is_image_to_import(lookup->drives[lookup->at].drive, info)) {
+        fail_request(lookup, ATL_E_INVALID,
+                     "an image to import cannot be attached; write STORAGE:0,import-from=VOLUME");
     } else {
         store_info(lookup->request, &lookup->drives[lookup->at], info);
         compute_state_disk_store(lookup->set, &lookup->drives[lookup->at++]);

@@ -310,12 +310,14 @@ static void on_task(const struct atl_task_info *info, void *user)
 static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir, struct atl_error *err)
 {
     const struct atl_program *program = cluster->config->program;
+    static const struct atl_message *const secret_specs[] = {&atl_msg_cluster_v1_ClusterWork, NULL};
     const struct atl_tasks_options options = {.loop = cluster->config->loop,
                                               .service = "config-store",
                                               .node = program->node,
                                               .run_dir = program->run_dir,
                                               .state_dir = dir != NULL ? dir : program->state_dir,
                                               .running_max = 1,
+                                              .secret_specs = secret_specs,
                                               .on_change = on_task,
                                               .user = cluster};
     return atl_tasks_open(&options, &cluster->tasks, err);

@@ -257,7 +257,7 @@ const char *sdn_dhcp_text(const struct sdn_bridge_config *bridge_config, int lin
     const struct sdn_address *own = first_ipv4(bridge_config);
     atl_assert(own != NULL);
     return atl_arena_format(arena,
-                            "# made by atoll-sdn-agent for bridge %s, link %d\n"
+                            "# made by atoll-sdn-agent for bridge %s, link %d, version 2\n"
                             "interface=%s\n"
                             "bind-interfaces\n"
                             "except-interface=lo\n"

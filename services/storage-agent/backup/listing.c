@@ -2,10 +2,53 @@
 #include <string.h>
 #include <time.h>
 
+#include "atoll/storage/v1/job.msg.h"
 #include "backup/listing.h"
 #include "pure/archive_name.h"
+#include "pure/retired.h"
+#include "tree/cache_text.h"
 
 enum { PROTECTED_DEFAULT = 5 };
+
+struct former_search {
+    struct storage_job *job;
+    struct storage_former_guests found;
+    size_t capacity;
+};
+
+static void add_former(const char *path, const struct atl_file *file, void *user)
+{
+    struct former_search *search = user;
+    struct atl_arena *arena = &search->job->arena;
+    bool is_container = false;
+    const uint32_t vmid = storage_guest_of_path(path, &is_container);
+    const struct atl_file *record =
+        vmid != 0 ? atl_tree_cache_get(search->job->agent->tree_cache, atl_retired_path(vmid, arena)) : NULL;
+    (void)file;
+    if (record == NULL)
+        return;
+    Atoll__Storage__V1__FormerGuest *former = pb_storage_former_guest_new(arena);
+    former->vmid = vmid;
+    former->time = atl_retired_read(atl_tree_cache_plain(record), arena).time;
+    search->found.items =
+        atl_arena_grow(arena, search->found.items, search->found.count, &search->capacity, sizeof(void *));
+    search->found.items[search->found.count++] = former;
+}
+
+struct storage_former_guests storage_find_former_guests(struct storage_job *job)
+{
+    struct former_search search = {.job = job};
+    atl_tree_cache_each(job->agent->tree_cache, "nodes/", add_former, &search);
+    return search.found;
+}
+
+static bool is_former(const struct storage_former_guests *former, const struct storage_backup *backup)
+{
+    for (size_t i = 0; i < former->count; i++)
+        if (former->items[i]->vmid == backup->vmid)
+            return backup->time <= former->items[i]->time;
+    return false;
+}
 
 static bool add_backup(const struct storage_volume *volume, const struct storage_info *info, void *user)
 {
@@ -22,7 +65,7 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     time_t when = (time_t)info->ctime;
     backup.volid = storage_volume_to_text(volume, backups->arena);
     backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
-    if (info->protected)
+    if (info->protected || is_former(&backups->former, &backup))
         backup.mark = STORAGE_PROTECTED;
     else if (!storage_volume_is_store_backup(volume) &&
              !(atl_archive_name_parse(volume->file, &name) && name.standard))

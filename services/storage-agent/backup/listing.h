@@ -2,8 +2,16 @@
 #ifndef STORAGE_BACKUP_LISTING_H
 #define STORAGE_BACKUP_LISTING_H
 
+#include "atoll/storage/v1/job.pb-c.h"
 #include "core/prune.h"
 #include "storage.h"
+
+struct storage_former_guests {
+    Atoll__Storage__V1__FormerGuest **items;
+    size_t count;
+};
+/* Lists the deleted guests whose ids are in use again, in the job's arena. Call it in the loop. */
+struct storage_former_guests storage_find_former_guests(struct storage_job *job);
 
 struct storage_backups {
     /* The caller sets these. */
@@ -12,6 +20,7 @@ struct storage_backups {
     const char *kind; /* NULL: both */
     uint32_t vmid;    /* 0: all guests */
     struct atl_arena *arena;
+    struct storage_former_guests former; /* their backups count as protected; may be empty */
 
     struct storage_backup *items;
     size_t count;

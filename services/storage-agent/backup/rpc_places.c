@@ -158,7 +158,8 @@ static void prune_guest(struct storage_job *job)
                                       .driver = job->driver,
                                       .kind = prune->kind,
                                       .vmid = prune->vmid,
-                                      .arena = &job->arena};
+                                      .arena = &job->arena,
+                                      .former = *(const struct storage_former_guests *)job->extra};
     const char *retention =
         prune->retention != NULL
             ? prune->retention
@@ -187,6 +188,8 @@ static void handle_prune(struct atl_request *request, const ProtobufCMessage *in
     struct storage_job *job = storage_job_new(user, request, input, NULL);
     if (job == NULL)
         return;
+    const struct storage_former_guests former = storage_find_former_guests(job);
+    job->extra = atl_arena_copy(&job->arena, &former, sizeof former);
     job->is_slow = true;
     submit_on_storage(job, ((const Atoll__Backup__V1__PruneGuestRequest *)input)->storage, prune_guest);
 }

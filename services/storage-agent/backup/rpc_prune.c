@@ -78,7 +78,8 @@ static void handle_preview(struct atl_request *request, const ProtobufCMessage *
                                         .driver = job->driver,
                                         .kind = prune->type,
                                         .vmid = prune->vmid,
-                                        .arena = &job->arena};
+                                        .arena = &job->arena,
+                                        .former = storage_find_former_guests(job)};
     job->extra = backups;
     job->finish = answer_preview;
     storage_job_submit(job, list_marked);
@@ -100,6 +101,9 @@ static void handle_prune(struct atl_request *request, const ProtobufCMessage *in
     spec.storage = prune->storage;
     spec.retention = atl_arena_strdup(&job->arena, retention_of(job));
     spec.kind = prune->type;
+    const struct storage_former_guests former = storage_find_former_guests(job);
+    spec.former = former.items;
+    spec.n_former = former.count;
     pb_storage_prune_job_set_vmid(&spec, prune->vmid);
     const char *id = prune->vmid != 0
                          ? atl_arena_format(&job->arena, "%" PRIu32 "@%s", prune->vmid, prune->storage)
@@ -155,7 +159,8 @@ enum atl_code storage_prune_task(struct atl_task *task, const uint8_t *spec, siz
                                       .driver = target.driver,
                                       .kind = job->kind,
                                       .vmid = job->vmid,
-                                      .arena = &arena};
+                                      .arena = &arena,
+                                      .former = {job->former, job->n_former}};
     atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
     code = storage_backups_list(&backups, job->retention, err);
     return code == ATL_OK ? remove_marked(task, &backups, err) : code;

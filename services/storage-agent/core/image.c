@@ -49,6 +49,9 @@ static enum atl_code read_qcow2(const uint8_t *head, size_t size, struct storage
     struct storage_image image = {.size_bytes = be64(head + 24), .has_external_files = be64(head + 8) != 0};
     if (version == 3 && (be64(head + 72) & QCOW2_DATA_FILE) != 0)
         image.has_external_files = true;
+    else if (be64(head + 8) != 0 && be64(head + 8) < size && be32(head + 16) < sizeof image.backing &&
+             be32(head + 16) <= size - be64(head + 8))
+        memcpy(image.backing, head + be64(head + 8), be32(head + 16));
     enum atl_code code = check_size(image.size_bytes, err);
     if (code == ATL_OK)
         *ret_image = image;

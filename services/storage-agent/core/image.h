@@ -14,6 +14,7 @@ enum { STORAGE_IMAGE_HEAD = 65536 }; /* how much of a file to read for storage_i
 struct storage_image {
     uint64_t size_bytes;     /* virtual size; 0 for raw and VHDX, where the header has none */
     bool has_external_files; /* has a backing, data, extent or parent file */
+    char backing[256];       /* the backing file of a qcow2 image if it has no other external file, or "" */
 };
 
 /*

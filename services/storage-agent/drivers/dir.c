@@ -13,7 +13,7 @@
 
 #include "drivers/replica.h"
 
-enum { ENTRIES_MAX = 100000 };
+enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
 
 enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name)
 {
@@ -224,6 +224,52 @@ static enum atl_code dir_open(const struct storage_definition *storage, const st
     return ATL_OK;
 }
 
+/* QEMU opens the files that an image names, and libvirt gives them to QEMU's user. */
+static enum atl_code dir_prepare(const struct storage_definition *storage,
+                                 const struct storage_volume *volume, struct atl_error *err)
+{
+    struct storage_volume link = *volume;
+    for (int depth = 0; depth < BASES_MAX; depth++) {
+        struct storage_image image = {0};
+        ATL_CLOSE_AT_EXIT int fd = -1;
+        if (link.format != STORAGE_QCOW2 && link.format != STORAGE_VMDK)
+            return ATL_OK;
+        if (link.content != STORAGE_IMAGES)
+            return atl_fail(err, ATL_E_INVALID, NULL,
+                            "'%s:%s' cannot be attached; import it with STORAGE:0,import-from=VOLUME",
+                            storage->id, volume->name);
+        struct atl_error cause = {0};
+        enum atl_code code = dir_open(storage, &link, &fd, err);
+        if (code != ATL_OK)
+            return code;
+        if (storage_read_image(fd, link.format, &image, &cause) != ATL_OK)
+            return atl_fail(err, cause.code, NULL, "'%s:%s': %s", storage->id, link.name, cause.text);
+        if (!image.has_external_files)
+            return ATL_OK;
+        if (strncmp(image.backing, "../", 3) != 0 ||
+            storage_volume_parse_name(image.backing + 3, NULL, &link, NULL) != ATL_OK || !link.base)
+            break;
+    }
+    return atl_fail(err, ATL_E_INVALID, NULL,
+                    "'%s:%s' depends on a file that is not a base volume; flatten it with qemu-img convert",
+                    storage->id, volume->name);
+}
+
+void dir_protect_folder(int folder, bool adds_subvol)
+{
+    struct stat st;
+    DIR *stream = adds_subvol ? NULL : dir_stream(folder);
+    const struct dirent *entry = NULL;
+    bool has_subvol = adds_subvol;
+    while (stream != NULL && !has_subvol && (entry = readdir(stream)) != NULL)
+        has_subvol = strstr(entry->d_name, ".subvol") != NULL;
+    if (stream != NULL)
+        (void)closedir(stream);
+    if (fstat(folder, &st) < 0 || has_subvol == ((st.st_mode & 077) == 0))
+        return;
+    (void)fchmod(folder, has_subvol ? 0700 : 0755); /* some file systems have no modes */
+}
+
 struct list_op {
     const struct storage_definition *storage;
     storage_list_fn *fn;
@@ -317,6 +363,7 @@ const struct storage_driver storage_driver_dir = {
     .remove = dir_remove,
     .grow = dir_grow,
     .locate = dir_locate,
+    .prepare = dir_prepare,
     .snapshot = dir_snapshot,
     .roll_back = dir_roll_back,
     .delete_snapshot = dir_delete_snapshot,

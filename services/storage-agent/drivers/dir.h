@@ -34,6 +34,15 @@ ATL_MUST_CHECK enum atl_code dir_open_parent(const struct storage_definition *st
 /* Opens a directory stream, or returns NULL. fd is borrowed. */
 DIR *dir_stream(int fd);
 
+/*
+ * Sets the mode of a guest's folder. Only its owner and root may enter a folder with the files of a
+ * container; QEMU's user must enter one with the disks of a VM.
+ */
+void dir_protect_folder(int folder, bool adds_subvol);
+
+/* Renames without replacing the target. Returns -1 and sets errno on failure. */
+int dir_rename_new(int from_folder, const char *from, int to_folder, const char *to);
+
 /* Generates a temporary name that is unique on this host. */
 void dir_temporary_name(char *name, size_t size);
 /* True for a temporary name of this node's agent. */

@@ -42,10 +42,8 @@ enum atl_code dir_rename(const struct storage_definition *storage, const struct 
         code = dir_open_parent(storage, to, true, &target, err);
     if (code != ATL_OK)
         return code;
-    int result = renameat2(source, from->file, target, to->file, RENAME_NOREPLACE);
-    if (result < 0 && errno == EINVAL && faccessat(target, to->file, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
-        result = renameat(source, from->file, target, to->file); /* NFS lacks RENAME_NOREPLACE */
-    if (result < 0 || fsync(target) < 0 || fsync(source) < 0)
+    dir_protect_folder(target, to->format == STORAGE_SUBVOL);
+    if (dir_rename_new(source, from->file, target, to->file) < 0 || fsync(target) < 0 || fsync(source) < 0)
         return dir_fail(err, "cannot rename the volume to", to->name);
     return ATL_OK;
 }

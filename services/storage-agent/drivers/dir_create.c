@@ -32,6 +32,17 @@ bool dir_temporary_ours(const char *name)
     return strncmp(name, prefix, (size_t)length) == 0 && strchr(name + length, '-') == NULL;
 }
 
+int dir_rename_new(int from_folder, const char *from, int to_folder, const char *to)
+{
+    int result = renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE);
+    if (result == 0 || errno != EINVAL) /* NFS and FUSE lack the flag */
+        return result;
+    if (faccessat(to_folder, to, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
+        return renameat(from_folder, from, to_folder, to);
+    errno = EEXIST;
+    return -1;
+}
+
 enum atl_code dir_find_disk(int folder, const struct storage_plan *plan, uint32_t from, uint32_t *ret_disk,
                             struct atl_error *err)
 {
@@ -71,6 +82,8 @@ static enum atl_code reserve_name(const struct reserve_op *reserve_op, const str
                                   struct storage_volume *ret_volume, struct atl_error *err)
 {
     uint32_t disk = 0;
+    if (requested->volume.content == STORAGE_IMAGES || requested->volume.content == STORAGE_ROOTDIR)
+        dir_protect_folder(reserve_op->folder, requested->volume.format == STORAGE_SUBVOL);
     for (int i = 0; i < NAME_TRIES; i++) {
         struct storage_plan plan = *requested;
         if (plan.next_free) {
@@ -189,7 +202,7 @@ static enum atl_code commit_folder(int folder, struct storage_slot *slot, struct
         return dir_fail(err, "cannot write", slot->volume.name);
     if (holds_name(folder, slot) && unlinkat(folder, slot->volume.file, 0) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
-    if (renameat2(folder, slot->temporary, folder, slot->volume.file, RENAME_NOREPLACE) < 0)
+    if (dir_rename_new(folder, slot->temporary, folder, slot->volume.file) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
     (void)fsync(folder); /* a name lost in a power failure is noticed and created again */
     slot_close(slot);

@@ -288,8 +288,10 @@ void dir_sweep(const struct storage_definition *storage)
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         ATL_CLOSE_AT_EXIT int folder = -1;
         if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' &&
-            dir_open_folder(images, entry->d_name, false, &folder, NULL) == ATL_OK)
+            dir_open_folder(images, entry->d_name, false, &folder, NULL) == ATL_OK) {
             sweep_folder(folder);
+            dir_protect_folder(folder, false);
+        }
     }
     if (stream != NULL)
         (void)closedir(stream);

@@ -136,7 +136,7 @@ struct storage_driver {
     /* Does not block and does not check that the volume exists. The texts live in the arena. */
     struct storage_location (*locate)(const struct storage_definition *storage,
                                       const struct storage_volume *volume, struct atl_arena *arena);
-    /* Activate and deactivate a volume on this node. Both are NULL if volumes are always usable. */
+    /* Activate and deactivate a volume on this node. Each may be NULL. */
     enum atl_code (*prepare)(const struct storage_definition *storage, const struct storage_volume *volume,
                              struct atl_error *err);
     enum atl_code (*release)(const struct storage_definition *storage, const struct storage_volume *volume,

@@ -82,6 +82,11 @@ static void limit_bandwidth(struct compute_ct_unpack *unpack, size_t size)
     (void)atl_wait_sleep(due - atl_clock_monotonic(), NULL);
 }
 
+static bool is_full(int why)
+{
+    return why == ENOSPC || why == EDQUOT || why == EFBIG;
+}
+
 /* Adds the errno text, because libarchive often reports only "Can't create". */
 static enum atl_code fail_write(struct archive *out, const char *what, const char *name,
                                 struct atl_error *err)
@@ -90,8 +95,9 @@ static enum atl_code fail_write(struct archive *out, const char *what, const cha
     const char *text = archive_error_string(out);
     const char *reason = why > 0 ? strerror(why) : "";
     bool has_reason = text != NULL && (reason[0] == '\0' || strstr(text, reason) != NULL);
-    return atl_fail(err, ATL_E_IO, NULL, "cannot %s '%.200s': %s%s%s", what, name, text != NULL ? text : "",
-                    has_reason ? "" : ": ", has_reason ? "" : reason);
+    return atl_fail(err, ATL_E_IO, NULL, "cannot %s '%.200s': %s%s%s%s", what, name, text != NULL ? text : "",
+                    has_reason ? "" : ": ", has_reason ? "" : reason,
+                    is_full(why) ? "; the volume or its storage is too small for the template" : "");
 }
 
 static enum atl_code copy_data(struct compute_ct_unpack *unpack, struct archive *in, struct archive *out,
@@ -107,7 +113,7 @@ static enum atl_code copy_data(struct compute_ct_unpack *unpack, struct archive 
         if (got < ARCHIVE_WARN)
             return atl_fail(err, ATL_E_INVALID, "ostemplate", "the template is damaged at '%.200s': %s", name,
                             archive_error_string(in));
-        if (archive_write_data_block(out, block, size, offset) < ARCHIVE_WARN)
+        if (archive_write_data_block(out, block, size, offset) < ARCHIVE_OK) /* it warns of a failed write */
             return fail_write(out, "write", name, err);
         limit_bandwidth(unpack, size);
     }
@@ -140,17 +146,24 @@ static bool prepare_layer_entry(struct archive_entry *entry)
     return true;
 }
 
+/* A warning means that an attribute is lost. Templates have some that a container cannot hold. */
+static bool has_failed(struct archive *out, int result)
+{
+    const int why = archive_errno(out);
+    return result < ARCHIVE_WARN || (result == ARCHIVE_WARN && (is_full(why) || why == EIO));
+}
+
 static enum atl_code copy_entry(struct compute_ct_unpack *unpack, struct archive *in, struct archive *out,
                                 struct archive_entry *entry, struct atl_error *err)
 {
     const char *name = archive_entry_pathname(entry);
     int got = archive_write_header(out, entry);
-    if (got < ARCHIVE_WARN)
+    if (has_failed(out, got))
         return fail_write(out, "create", name, err);
     enum atl_code code = ATL_OK;
     if (!archive_entry_size_is_set(entry) || archive_entry_size(entry) > 0)
         code = copy_data(unpack, in, out, name, err);
-    if (code == ATL_OK && archive_write_finish_entry(out) < ARCHIVE_WARN)
+    if (code == ATL_OK && has_failed(out, archive_write_finish_entry(out)))
         code = fail_write(out, "finish", name, err);
     return code;
 }
@@ -176,13 +189,16 @@ enum atl_code compute_ct_extract(struct compute_ct_unpack *unpack, struct archiv
         if (!should_extract(entry) || (unpack->is_layer && !prepare_layer_entry(entry)))
             continue;
         enum atl_code code = copy_entry(unpack, in, out, entry, err);
-        bool is_ignored = code == ATL_E_IO && unpack->spec->ignore_errors && archive_errno(out) != ENOSPC;
+        bool is_ignored = code == ATL_E_IO && unpack->spec->ignore_errors && !is_full(archive_errno(out));
         if (is_ignored)
             unpack->skipped++;
         else if (code != ATL_OK)
             return code;
     }
-    if (archive_write_close(out) != ARCHIVE_OK)
+    int closed = archive_write_close(out);
+    if (closed != ARCHIVE_OK && is_full(archive_errno(out)))
+        return fail_write(out, "finish", "/", err);
+    if (closed != ARCHIVE_OK)
         (void)fprintf(stderr, "<4>%s\n", archive_error_string(out));
     return ATL_OK;
 }

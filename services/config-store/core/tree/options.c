@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/tree/datacenter.h"
+#include "pure/retired.h"
 
 enum { NEXT_LOWER = 100, NEXT_UPPER = 1000000 };
 
@@ -52,6 +53,8 @@ enum atl_code config_next_id(const struct config_tree *tree, uint32_t requested_
     if (upper > CONFIG_VMID_MAX)
         upper = CONFIG_VMID_MAX;
     uint32_t found = config_tree_next_id(tree, lower, upper);
+    while (found != 0 && config_tree_get(tree, atl_retired_path(found, &arena)) != NULL)
+        found = config_tree_next_id(tree, found + 1, upper);
     if (found == 0)
         return atl_fail(err, ATL_E_LIMIT, "vmid", "unable to get any free VMID in range [%u, %u]", lower,
                         upper);

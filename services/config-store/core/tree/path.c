@@ -120,7 +120,7 @@ static const struct rights table[] = {
      {""},
      {"priv/"},
      {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/",
-      ".state/replica/"}},
+      ".state/replica/", "retired/"}},
     {"config-store", {""}, {NULL}, {""}},
     {"ha-crm",
      {"", "priv/ha/"},
@@ -131,7 +131,7 @@ static const struct rights table[] = {
     {"storage-agent",
      {"", "priv/storage/", "priv/ceph/"},
      {"priv/"},
-     {"storage.cfg", "priv/storage/", ".state/storage/"}},
+     {"storage.cfg", "priv/storage/", ".state/storage/", "retired/"}},
 };
 
 static bool any_matches(const char *const *patterns, const char *path)

@@ -1,0 +1,125 @@
+/* The difference between two sets of settings; see needs.h. */
+#include "core/guest/needs.h"
+
+#include <string.h>
+
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
+#include "pure/lines.h"
+
+static const char *text_of(const struct compute_needs *needs, const ProtobufCMessage *settings,
+                           const char *name)
+{
+    return settings != NULL ? atl_message_text(needs->table, settings, name, needs->arena) : NULL;
+}
+
+bool compute_needs_differs(const struct compute_needs *needs, const char *name)
+{
+    const char *before = text_of(needs, needs->difference->before, name);
+    const char *after = text_of(needs, needs->difference->after, name);
+    if (before == NULL || after == NULL)
+        return before != after;
+    return !atl_setting_same(needs->table, name, before, after);
+}
+
+const char *compute_needs_slot(const struct compute_needs *needs, const char *prefix, uint32_t index)
+{
+    const char *name = atl_arena_format(needs->arena, "%s%" PRIu32, prefix, index);
+    return compute_needs_differs(needs, name) ? name : NULL;
+}
+
+void compute_needs_add(struct compute_needs *needs, const char *field, const char *path,
+                       const char *const *any)
+{
+    needs->items =
+        atl_arena_grow(needs->arena, needs->items, needs->count, &needs->capacity, sizeof *needs->items);
+    needs->items[needs->count++] = (struct compute_need){.path = path, .any = any, .field = field};
+}
+
+void compute_needs_host(struct compute_needs *needs, const char *field, const char *reason)
+{
+    static const char *const modify[] = {"Sys.Modify", NULL};
+    compute_needs_add(needs, field, "/", modify);
+    needs->items[needs->count - 1].reason = reason;
+}
+
+void compute_needs_storage(struct compute_needs *needs, const char *field, const char *storage,
+                           const char *const *any)
+{
+    compute_needs_add(needs, field,
+                      atl_arena_format(needs->arena, "/storage/%.*s", (int)strcspn(storage, ":"), storage),
+                      any);
+}
+
+void compute_needs_bridge(struct compute_needs *needs, const char *field, const char *bridge, int64_t tag)
+{
+    static const char *const use[] = {"SDN.Use", NULL};
+    const char *path = atl_arena_format(needs->arena, "/sdn/zones/localnetwork/%s", bridge);
+    compute_needs_add(needs, field,
+                      tag != 0 ? atl_arena_format(needs->arena, "%s/%" PRId64, path, tag) : path, use);
+}
+
+static const struct compute_need *end_list(struct compute_needs *needs)
+{
+    compute_needs_add(needs, NULL, NULL, NULL);
+    return needs->items;
+}
+
+const struct compute_need *compute_settings_needs(const struct compute_difference *difference,
+                                                  struct atl_arena *arena)
+{
+    const bool is_vm = difference->kind == &compute_vm_kind;
+    struct compute_needs needs = {.difference = difference,
+                                  .table = is_vm ? &atl_msg_qemu_v1_Config : &atl_msg_lxc_v1_Config,
+                                  .arena = arena};
+    if (is_vm)
+        compute_vm_needs(&needs);
+    else
+        compute_ct_needs(&needs);
+    return end_list(&needs);
+}
+
+const struct compute_need *compute_volume_needs(const struct compute_guest_kind *kind, uint32_t vmid,
+                                                const char *field, const char *volume,
+                                                struct atl_arena *arena)
+{
+    const struct compute_difference difference = {.kind = kind, .vmid = vmid};
+    struct compute_needs needs = {.difference = &difference, .arena = arena};
+    if (kind == &compute_vm_kind)
+        compute_vm_volume_needs(&needs, field, volume, false);
+    else
+        compute_ct_volume_needs(&needs, field, volume);
+    return end_list(&needs);
+}
+
+/* --- changes --- */
+
+/* Gives each listed setting the value that it has in `from`, which may be NULL. */
+static void replace_listed(const struct atl_message *table, ProtobufCMessage *settings, const char *list,
+                           const ProtobufCMessage *from, struct atl_arena *arena)
+{
+    char *at = atl_arena_strdup(arena, list != NULL ? list : "");
+    for (const char *name = atl_text_item(&at, ",;"); name != NULL; name = atl_text_item(&at, ",;")) {
+        name += name[0] == '!';
+        const struct atl_param param = {name,
+                                        from != NULL ? atl_message_text(table, from, name, arena) : NULL};
+        struct atl_errors errors = {0};
+        ProtobufCMessage *value = NULL;
+        (void)atl_message_clear(table, settings, name); /* the change refuses unknown names */
+        if (param.value != NULL && atl_params_decode(table, &param, 1, arena, &value, &errors) == ATL_OK)
+            atl_message_merge(table, settings, value, arena);
+    }
+}
+
+const ProtobufCMessage *compute_settings_after(const struct compute_settings_change *change,
+                                               struct atl_arena *arena)
+{
+    ProtobufCMessage *after = atl_arena_alloc(arena, change->table->descriptor->sizeof_message);
+    protobuf_c_message_init(change->table->descriptor, after);
+    atl_message_merge(change->table, after, change->next, arena);
+    replace_listed(change->table, after, change->remove, NULL, arena);
+    replace_listed(change->table, after, change->revert, change->current, arena);
+    if (change->set != NULL)
+        atl_message_merge(change->table, after, change->set, arena);
+    return after;
+}

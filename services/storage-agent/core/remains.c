@@ -1,0 +1,64 @@
+/* Decides which ids are retired; see remains.h. */
+#include "core/remains.h"
+
+#include <string.h>
+
+#include "pure/lines.h"
+
+/* Clients allocate a volume before they create its guest. */
+enum { FORGOTTEN_AFTER_S = 24 * 3600 };
+
+void storage_job_ids(const char *text, struct atl_list *ids, struct atl_arena *arena)
+{
+    struct atl_lines lines;
+    if (text == NULL || atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
+        return;
+    for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
+        char *key = NULL;
+        char *value = NULL;
+        (void)atl_text_pair(line, &key, &value);
+        (void)atl_text_lower(key);
+        if (strcmp(key, "local") == 0) /* "local: 100-0" */
+            value[strcspn(value, "-")] = '\0';
+        else if (strcmp(key, "vmid") != 0 && strcmp(key, "exclude") != 0)
+            continue;
+        for (const char *id = atl_text_item(&value, ",;"); id != NULL; id = atl_text_item(&value, ",;"))
+            atl_list_append(ids, id, arena);
+    }
+    atl_list_sort(ids);
+}
+
+static bool is_needed(const struct storage_remains *remains, const struct atl_retired *present, int64_t now)
+{
+    if (present == NULL) /* the guest was deleted by an older version, by hand or in another cluster */
+        return !remains->has_guest &&
+               (remains->has_backups ||
+                (remains->newest_volume != 0 && remains->newest_volume < now - FORGOTTEN_AFTER_S));
+    if (!remains->is_complete)
+        return true;
+    if (remains->has_guest) /* the record now only protects the former guest's backups from pruning */
+        return remains->has_backups && remains->oldest_backup <= present->time;
+    return remains->storages.count > 0 || remains->has_job;
+}
+
+const struct atl_retired *storage_remains_record(const struct storage_remains *remains,
+                                                 const struct atl_retired *present, int64_t now,
+                                                 struct atl_arena *arena)
+{
+    if (!is_needed(remains, present, now))
+        return NULL;
+    if (remains->has_guest)
+        return present;
+    struct atl_retired *record = atl_arena_new(arena, struct atl_retired);
+    if (present != NULL) {
+        record->time = present->time;
+        record->owners = present->owners;
+    }
+    if (remains->has_backups && remains->newest_backup > record->time)
+        record->time = remains->newest_backup;
+    for (size_t i = 0; present != NULL && !remains->is_complete && i < present->storages.count; i++)
+        atl_list_add(&record->storages, present->storages.items[i], arena);
+    for (size_t i = 0; i < remains->storages.count; i++)
+        atl_list_add(&record->storages, remains->storages.items[i], arena);
+    return record;
+}

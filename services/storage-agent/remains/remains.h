@@ -1,0 +1,48 @@
+/* Finds what deleted guests have left on all nodes, and keeps the records of retired ids (pure/retired.h). */
+#ifndef STORAGE_REMAINS_REMAINS_H
+#define STORAGE_REMAINS_REMAINS_H
+
+#include "atoll/storage/v1/remains.pb-c.h"
+#include "core/remains.h"
+#include "storage.h"
+
+/* --- search.c --- */
+
+struct storage_search;
+typedef void storage_search_fn(struct storage_search *search);
+
+/* The caller sets the first five fields, and keeps the struct until `done` has run or the agent stops. */
+struct storage_search {
+    struct storage_agent *agent;
+    struct atl_arena *arena;
+    uint32_t vmid; /* 0: all ids */
+    atl_ns deadline;
+    storage_search_fn *done;
+
+    Atoll__Storage__V1__Remnant *remnants; /* sorted by id */
+    size_t count;
+    size_t capacity;
+    struct atl_list unread; /* storages */
+    bool is_complete;
+    struct atl_list backup_jobs; /* the ids in jobs.cfg */
+    struct atl_list replication_jobs;
+    size_t waiting;
+};
+
+/* Asks all nodes, and calls search->done from the loop. */
+void storage_search_begin(struct storage_search *search);
+/* Sums up a finished search for one id. It does not set has_guest. */
+struct storage_remains storage_search_result(const struct storage_search *search, uint32_t vmid);
+
+/* --- rpc.c --- */
+
+void storage_serve_remains(struct storage_agent *agent);
+
+/* --- sweep.c: writes the missing records, and removes those that are no longer needed --- */
+
+struct storage_sweeper *storage_sweeper_new(struct storage_agent *agent);
+void storage_sweeper_free(struct storage_sweeper **sweeper);
+/* Something may have been removed. Accepts NULL. */
+void storage_sweeper_wake(struct storage_sweeper *sweeper);
+
+#endif
