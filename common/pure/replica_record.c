@@ -2,9 +2,11 @@
 #include "pure/replica_record.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "atoll/replication/v1/replica.msg.h"
 #include "pure/codec.h"
+#include "pure/volid.h"
 
 char *atl_replica_path(uint32_t vmid, struct atl_arena *arena)
 {
@@ -63,4 +65,86 @@ bool atl_replica_serves(const Atoll__Replication__V1__Record *record, const char
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record, node);
     const Atoll__Replication__V1__ReplicaDisk *disk = atl_replica_find_disk(replica, volid);
     return disk != NULL && disk->generation != NULL && replica->complete;
+}
+
+const char *atl_replica_why_unserved(const Atoll__Replication__V1__Record *record, const char *volid,
+                                     bool excluded)
+{
+    if (excluded)
+        return "is on a local storage and has replicate=0";
+    if (record == NULL || record->n_replica == 0)
+        return "is on a local storage and is not replicated";
+    for (size_t i = 0; i < record->n_replica; i++) {
+        const Atoll__Replication__V1__ReplicaDisk *disk = atl_replica_find_disk(record->replica[i], volid);
+        if (disk != NULL && disk->generation != NULL)
+            return record->replica[i]->complete ? "has no replica on a node that has the other disks"
+                                                : "has an incomplete replica";
+    }
+    return "has no replica yet";
+}
+
+const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *record,
+                                          struct atl_arena *arena)
+{
+    if (record == NULL || record->failover == NULL)
+        return NULL;
+    const time_t time = (time_t)record->failover->replica_time;
+    char text[32] = "an unknown time";
+    struct tm parts;
+    if (gmtime_r(&time, &parts) != NULL)
+        (void)strftime(text, sizeof text, "%F %T UTC", &parts);
+    return atl_arena_format(arena,
+                            "started from the replica of %s; the later writes on node '%s' are missing", text,
+                            record->failover->node);
+}
+
+/* --- the guest's file --- */
+
+const char **atl_replica_volumes_in(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena)
+{
+    const char **volumes = atl_arena_array(arena, const char *, size / 8 + 2); /* an id has more letters */
+    size_t count = 0;
+    char *rest = atl_arena_strndup(arena, text, size);
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        for (char *word; line != NULL && line[0] != '#' && (word = strsep(&line, " \t\r,=")) != NULL;)
+            if (strlen(word) >= 8 && atl_volid_owner(word) == vmid)
+                volumes[count++] = word;
+    }
+    return volumes;
+}
+
+const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf list = {0};
+    char *rest = atl_arena_strndup(arena, text, size);
+    for (char *line; (line = strsep(&rest, "\n")) != NULL && line[0] != '[';) {
+        if (strncmp(line, "unused", strlen("unused")) == 0 ||
+            strncmp(line, "vmstate", strlen("vmstate")) == 0 || strstr(line, "replicate=0") != NULL)
+            continue;
+        for (const char **volid = atl_replica_volumes_in(line, strlen(line), vmid, arena); *volid != NULL;
+             volid++)
+            atl_buf_printf(&list, "%s\n", *volid);
+    }
+    return list.length > 0 ? atl_arena_strndup(arena, list.data, list.length) : "";
+}
+
+bool atl_replica_follow_file(Atoll__Replication__V1__Record *record, const char *text, size_t size,
+                             bool has_other_disks)
+{
+    bool has_changed = false;
+    for (size_t i = 0; i < record->n_replica; i++) {
+        Atoll__Replication__V1__Replica *replica = record->replica[i];
+        for (size_t k = 0; k < replica->n_disk; k++) {
+            Atoll__Replication__V1__ReplicaDisk *disk = replica->disk[k];
+            if (disk->generation == NULL || atl_volid_named(text, size, disk->volid))
+                continue;
+            disk->deleted_generation = ATL_STEAL(disk->generation);
+            has_changed = true;
+        }
+        if (has_other_disks && !replica->outdated) {
+            pb_replication_replica_set_outdated(replica, true);
+            has_changed = true;
+        }
+    }
+    return has_changed;
 }

@@ -28,5 +28,22 @@ void atl_replica_remove(Atoll__Replication__V1__Record *record, const char *node
 
 /* True if a guest that needs this local volume can start on the node. record may be NULL. */
 bool atl_replica_serves(const Atoll__Replication__V1__Record *record, const char *node, const char *volid);
+/* Why no other node has this local volume, such as "has no replica yet". excluded: it has replicate=0. */
+const char *atl_replica_why_unserved(const Atoll__Replication__V1__Record *record, const char *volid,
+                                     bool excluded);
+/* Says what the guest lost when it came to its node, or returns NULL. record may be NULL. */
+const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *record,
+                                          struct atl_arena *arena);
+
+/* Lists the guest's own volumes that a part of its file names; NULL-terminated. */
+const char **atl_replica_volumes_in(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena);
+/* Returns a text that differs for two files of a guest if a run would copy other volumes. */
+const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena);
+/*
+ * Updates the record for a new file of the guest. The replica of a volume that the file no longer names
+ * becomes unusable, because a later volume may get its id. Returns true if the record has changed.
+ */
+bool atl_replica_follow_file(Atoll__Replication__V1__Record *record, const char *text, size_t size,
+                             bool has_other_disks);
 
 #endif

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/console/v1/console.atl.h"
 #include "atoll/lxc/v1/helper.atl.h"
 #include "atoll/qemu/v1/work.atl.h"
 #include "backup/backup.h"
@@ -58,7 +57,7 @@ static const struct atl_task_lane lanes[] = {
     {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_qemu_v1_Work, &atl_msg_lxc_v1_TaskSpec,
-                                                         &atl_msg_console_v1_Work, NULL};
+                                                         NULL};
 
 void compute_attach_modules(void)
 {

@@ -134,6 +134,8 @@ const struct crm_location *crm_locations_find(const struct crm_locations *places
 /* Fills in guest->disks_on and guest->disk_node for a sid such as "vm:100". guest->node must be set. */
 void crm_disks(const struct crm *crm, const char *sid, struct atl_arena *arena,
                Atoll__Ha__V1__GuestView *guest);
+/* Says what a replicated guest lost in its last failover, or returns NULL. */
+const char *crm_describe_failover(const struct crm *crm, const char *sid, struct atl_arena *arena);
 /* Looks up one guest. Returns "vm" or "ct" and its node; NULL: no such guest. */
 const char *crm_guest(const struct crm *crm, uint32_t vmid, struct atl_arena *arena, const char **ret_node);
 Atoll__Ha__V1__Settings *crm_settings(const struct crm *crm, struct atl_arena *arena);

@@ -494,6 +494,9 @@ void crm_rpc_why(struct atl_request *request, const ProtobufCMessage *input, voi
         reply.state = atl_arena_strdup(arena, atl_ha_shown_state(record));
         reply.node = record->node;
         reply.decision = record->why != NULL ? record->why : record->state;
+        const char *failover = crm_describe_failover(crm, one->sid, arena);
+        if (failover != NULL)
+            reply.decision = atl_arena_format(arena, "%s; the guest %s", reply.decision, failover);
         reply.alternative = record->alternative;
         reply.n_alternative = record->n_alternative;
     }

@@ -146,6 +146,31 @@ static const char *shown_state(const Atoll__Ha__V1__Resource *one,
     return strcmp(state, "request_stop") == 0 ? "stopping" : state;
 }
 
+/* Returns NULL if another node has all disks of the guest. */
+static char *why_no_failover(const struct show_op *show_op, const char *sid, const char *node)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
+    if (show_op->crm->members.count < 2)
+        return NULL;
+    guest.node = atl_arena_strdup(&arena, node);
+    crm_disks(show_op->crm, sid, &arena, &guest);
+    return guest.disks_cause != NULL ? atl_arena_strdup(show_op->arena, guest.disks_cause) : NULL;
+}
+
+static void warn_about_failover(struct atl_request *request, const Atoll__Ha__V1__CurrentReply *reply)
+{
+    enum { NAMED_MAX = 8 };
+    size_t count = 0;
+    for (size_t i = 0; i < reply->n_entry; i++)
+        if (reply->entry[i]->no_failover != NULL && ++count <= NAMED_MAX)
+            atl_request_warn(request, "%s cannot fail over now: %s", reply->entry[i]->sid,
+                             reply->entry[i]->no_failover);
+    if (count > NAMED_MAX)
+        atl_request_warn(request, "%zu more guests cannot fail over now; 'atoll cluster check' lists all",
+                         count - NAMED_MAX);
+}
+
 static void add_resource(struct show_op *show_op, const Atoll__Ha__V1__Resource *one)
 {
     struct atl_arena *arena = show_op->arena;
@@ -171,6 +196,11 @@ static void add_resource(struct show_op *show_op, const Atoll__Ha__V1__Resource 
     row->status = atl_arena_format(arena, "%s (%s, %s)", one->sid, node, row->state);
     row->why = show_op->verbose && record != NULL ? record->why : NULL;
     row->target = show_op->verbose && record != NULL ? record->target : NULL;
+    const char *failover = row->why != NULL ? crm_describe_failover(show_op->crm, one->sid, arena) : NULL;
+    if (failover != NULL)
+        row->why = atl_arena_format(arena, "%s; the guest %s", row->why, failover);
+    if (strcmp(row->state, "ignored") != 0)
+        row->no_failover = why_no_failover(show_op, one->sid, node);
 }
 
 static void add_resources(struct show_op *show_op)
@@ -222,6 +252,7 @@ void crm_rpc_current(struct atl_request *request, const ProtobufCMessage *input,
     add_fencing(&show_op);
     atl_tree_cache_each(show_op.crm->tree_cache, ATL_HA_LRM, add_agent, &show_op);
     add_resources(&show_op);
+    warn_about_failover(request, &reply);
     atl_request_reply(request, &reply.base);
 }
 

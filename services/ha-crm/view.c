@@ -334,9 +334,18 @@ void crm_disks(const struct crm *crm, const char *sid, struct atl_arena *arena,
     const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, path);
     read_storages(&view_op);
     read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
-    if (file != NULL)
-        crm_disks_index(&view_op.storages, atl_tree_cache_plain(file), view_op.members, view_op.member_count,
-                        arena, guest);
+    if (file == NULL)
+        return;
+    pb_ha_guest_view_set_bound(guest, crm_uses_host_devices(atl_tree_cache_plain(file)));
+    crm_disks_index(&view_op.storages, atl_tree_cache_plain(file), view_op.members, view_op.member_count,
+                    arena, guest);
+}
+
+const char *crm_describe_failover(const struct crm *crm, const char *sid, struct atl_arena *arena)
+{
+    struct view_op view_op = {.crm = crm, .arena = arena};
+    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
+    return atl_replica_describe_failover(view_op.storages.replicas, arena);
 }
 
 static void add_guests(struct view_op *view_op)

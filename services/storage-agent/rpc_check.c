@@ -3,6 +3,7 @@
 
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/damage.h"
+#include "pure/replica_record.h"
 #include "source.h"
 #include "storage.h"
 
@@ -170,6 +171,13 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
     const struct atl_file *resources = atl_tree_cache_get(agent->tree_cache, "ha/resources.cfg");
     if (resources != NULL)
         storage_damage_read_ha(check->damage, resources->bytes, resources->size);
+    for (size_t i = 0; i < check->uses.guest_count; i++) {
+        const struct storage_guest *guest = check->uses.guests[i];
+        const struct atl_file *record =
+            atl_tree_cache_get(agent->tree_cache, atl_replica_path(guest->vmid, arena));
+        if (record != NULL)
+            storage_damage_read_replicas(check->damage, guest, record->bytes, record->size);
+    }
     query_nodes(check, STORAGE_ROUND_OWN);
 }
 

@@ -2,7 +2,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "copy_job.h"
 
-enum action { DRAFT, TAKE, ROLL_BACK, DELETE };
+enum action { DRAFT, TAKE, FIND, ROLL_BACK, DELETE };
 
 struct snapshot_op { /* in the arena of the copy */
     enum action action;
@@ -20,6 +20,8 @@ static void run_action(struct storage_copy *copy)
     enum atl_code code = copy->driver->activate(copy->storage, &error);
     if (code == ATL_OK && op->action == ROLL_BACK)
         code = copy->driver->roll_back(&snapshot, &error);
+    else if (code == ATL_OK && op->action == FIND)
+        code = copy->driver->find_snapshot(&snapshot, &error);
     else if (code == ATL_OK && op->action == DELETE)
         code = copy->driver->delete_snapshot(&snapshot, &error);
     else if (code == ATL_OK)
@@ -64,6 +66,11 @@ void storage_rpc_snapshot(struct atl_request *request, const ProtobufCMessage *i
 {
     start_action(user, request, input,
                  ((const Atoll__Storage__V1__SnapshotRequest *)input)->draft ? DRAFT : TAKE);
+}
+
+void storage_rpc_find_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    start_action(user, request, input, FIND);
 }
 
 void storage_rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)

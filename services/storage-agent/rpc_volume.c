@@ -390,6 +390,7 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"Receive", storage_rpc_receive},
         {"Send", storage_rpc_send},
         {"Snapshot", storage_rpc_snapshot},
+        {"FindSnapshot", storage_rpc_find_snapshot},
         {"Rollback", storage_rpc_rollback},
         {"DeleteSnapshot", storage_rpc_delete_snapshot},
         {"StageReplica", storage_rpc_stage_replica},

@@ -147,7 +147,8 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
 void storage_rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_import_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_stop_imports(struct atl_request *request, const ProtobufCMessage *input, void *user);
-atl_handler_fn storage_rpc_snapshot, storage_rpc_rollback, storage_rpc_delete_snapshot;
+atl_handler_fn storage_rpc_snapshot, storage_rpc_find_snapshot, storage_rpc_rollback,
+    storage_rpc_delete_snapshot;
 atl_handler_fn storage_rpc_copy, storage_rpc_template, storage_rpc_link, storage_rpc_rename;
 
 /* Start and stop of the service (storage.c). */

@@ -12,6 +12,7 @@ extern const struct backup_module backup_replication_module;
 struct backup_replication_guest {
     uint32_t vmid;
     bool is_vm;
+    bool is_locked;
     const char *node;
 };
 
@@ -41,6 +42,9 @@ const char *backup_replication_runner(const struct backup_replication_view *view
 Atoll__Replication__V1__JobState *backup_replication_state(const struct backup_replication_view *view,
                                                            const struct backup_replication_job *job);
 
+/* True if the job's replica cannot serve the guest as it is now; see Replica.outdated. */
+bool backup_replication_is_outdated(const struct backup_replication_view *view,
+                                    const struct backup_replication_job *job);
 /* These add to a transaction. The first and the last compare the files that they change. */
 void backup_replication_put_config(const struct backup_replication_view *view, struct atl_txn *txn);
 void backup_replication_put_state(const struct backup_replication_view *view, const char *id,

@@ -224,6 +224,7 @@ static void handle_delete(struct atl_request *request, const ProtobufCMessage *i
 /* --- the jobs of this node --- */
 
 static const char *state_name(const struct backup_replication *replication,
+                              const struct backup_replication_view *view,
                               const struct backup_replication_job *job,
                               const Atoll__Replication__V1__JobState *state)
 {
@@ -236,6 +237,8 @@ static const char *state_name(const struct backup_replication *replication,
         return "disabled";
     if (state->fail_count > 0)
         return "error";
+    if (backup_replication_is_outdated(view, job))
+        return "outdated";
     return state->last_sync > 0 ? "ok" : "new";
 }
 
@@ -250,7 +253,7 @@ static Atoll__Replication__V1__JobStatus *describe_status(const struct backup_re
     row->job = describe_job(job, view->arena);
     if (guest != NULL)
         pb_replication_job_status_set_vmtype(row, guest->is_vm ? "qemu" : "lxc");
-    pb_replication_job_status_set_state(row, state_name(replication, job, state));
+    pb_replication_job_status_set_state(row, state_name(replication, view, job, state));
     pb_replication_job_status_set_last_sync(row, state->last_sync);
     pb_replication_job_status_set_last_try(row, state->last_try);
     pb_replication_job_status_set_fail_count(row, state->fail_count);

@@ -226,6 +226,14 @@ static size_t count_active(const struct backup_replication *replication, uint32_
     return count;
 }
 
+/* A failed job keeps its pauses, and a locked guest would only postpone the run. */
+static bool is_urgent(const struct backup_replication_view *view, const struct backup_replication_job *job)
+{
+    const struct backup_replication_guest *guest = backup_replication_guest(view, job->vmid);
+    return guest != NULL && !guest->is_locked && !job->section->settings->disable &&
+           backup_replication_is_outdated(view, job) && backup_replication_state(view, job)->fail_count == 0;
+}
+
 /* Returns false if this node will not run the job. */
 static bool find_start(const struct backup_replication *replication,
                        const struct backup_replication_view *view, const struct backup_replication_job *job,
@@ -235,7 +243,7 @@ static bool find_start(const struct backup_replication *replication,
     if (strcmp(backup_replication_runner(view, job), replication->agent->node) != 0 ||
         count_active(replication, job->vmid) > 0)
         return false;
-    if (run != NULL && run->is_requested)
+    if ((run != NULL && run->is_requested) || is_urgent(view, job))
         *ret_time = now;
     else if (!backup_replication_next(job, backup_replication_state(view, job), now, atl_zone_offset,
                                       ret_time))
@@ -315,7 +323,8 @@ static void follow_guests(struct repair *repair, int64_t now)
         repair->count++;
         if (strcmp(state->target, job->section->target) == 0)
             continue;
-        /* The reversed job waits for its schedule, because the old node may still be busy with the guest. */
+        /* After a migration the old node may still be busy with the guest, so the job waits for its schedule.
+         */
         Atoll__Replication__V1__JobState reversed = pb_replication_job_state();
         reversed.target = job->section->target;
         pb_replication_job_state_set_last_try(&reversed, now);

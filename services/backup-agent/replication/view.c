@@ -9,7 +9,6 @@
 /* "nodes/n1/qemu-server/100.conf" */
 static void add_guest(const char *path, const struct atl_file *file, void *user)
 {
-    (void)file;
     struct backup_replication_view *view = user;
     const char *node = path + strlen("nodes/");
     const char *folder = node + strcspn(node, "/");
@@ -21,6 +20,7 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
     view->guests[view->guest_count++] = (struct backup_replication_guest){
         .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
         .is_vm = is_vm,
+        .is_locked = memmem(file->bytes, file->size, "\nlock:", strlen("\nlock:")) != NULL,
         .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))};
 }
 
@@ -98,6 +98,17 @@ Atoll__Replication__V1__JobState *backup_replication_state(const struct backup_r
     state = pb_replication_job_state_new(view->arena);
     state->target = job->section->target;
     return state;
+}
+
+bool backup_replication_is_outdated(const struct backup_replication_view *view,
+                                    const struct backup_replication_job *job)
+{
+    const struct atl_file *file =
+        atl_tree_cache_get(view->agent->tree_cache, atl_replica_path(job->vmid, view->arena));
+    const Atoll__Replication__V1__Record *record =
+        file != NULL ? atl_replica_read(file->bytes, file->size, view->arena) : NULL;
+    const Atoll__Replication__V1__Replica *replica = atl_replica_find(record, job->section->target);
+    return replica != NULL && replica->outdated;
 }
 
 void backup_replication_put_config(const struct backup_replication_view *view, struct atl_txn *txn)

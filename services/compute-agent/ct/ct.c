@@ -435,6 +435,13 @@ static void sweep_file(const char *path, const struct atl_file *file, void *user
     compute_ct_volumes_sweep(module, vmid);
 }
 
+static void on_locked_arrival(uint32_t vmid, void *user)
+{
+    struct compute_ct_module *module = user;
+    if (module->swept)
+        compute_ct_volumes_sweep(module, vmid);
+}
+
 /* Looks for interrupted creations and migrations, once, when the tree cache and the task spool are ready. */
 static void on_batch(void *user)
 {
@@ -515,6 +522,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                        driver->start_program);
     compute_guest_folder(&compute_ct_kind, compute->options.node, prefix);
     module->infos = compute_guest_info_open(compute->tree_cache, prefix, read_info);
+    compute_guest_info_on_locked_arrival(module->infos, on_locked_arrival, module);
     find_running_containers(module);
     const struct compute_cleanup_options cleanup = {.compute = compute,
                                                     .kind = &compute_ct_kind,

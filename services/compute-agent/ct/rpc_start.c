@@ -169,13 +169,16 @@ static void check_owner(struct compute_ct_start_op *start_op)
                        start_op);
 }
 
-/* High availability and migrations move only the configuration. The worker then completes the replica. */
+/*
+ * High availability and migrations move only the configuration. The worker then completes the replica. After
+ * a failover, it also reports the loss and checks the pending volumes.
+ */
 static bool has_replica_here(const struct compute_agent *compute, uint32_t vmid, struct atl_arena *arena)
 {
     const struct atl_file *file = atl_tree_cache_get(compute->tree_cache, atl_replica_path(vmid, arena));
     const Atoll__Replication__V1__Record *record =
         file != NULL ? atl_replica_read(file->bytes, file->size, arena) : NULL;
-    return record != NULL && strcmp(record->owner, compute->options.node) != 0;
+    return record != NULL && (strcmp(record->owner, compute->options.node) != 0 || record->failover != NULL);
 }
 
 static void prepare_start(struct compute_ct_start_op *start_op)
@@ -240,6 +243,7 @@ static void on_pending_applied(const struct atl_txn_result *result, void *user)
 static void apply_pending(struct compute_ct_start_op *start_op, const struct atl_file *file)
 {
     if (compute_ct_refresh_guest(start_op->module, start_op->spec.vmid) != NULL ||
+        has_replica_here(start_op->module->compute, start_op->spec.vmid, start_op->arena) ||
         !compute_ct_doc_apply_pending(&start_op->doc)) {
         prepare_start(start_op);
         return;

@@ -7,11 +7,13 @@
 #include <unistd.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "compute.h"
 #include "core/ct/effect.h"
 #include "ct/hooks.h"
 #include "guest/hook.h"
+#include "guest/task_volumes.h"
 #include "io/loop.h"
 
 enum { MAP_FIRST = 100000, MAP_COUNT = 65536 };
@@ -170,10 +172,40 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
     return ATL_OK;
 }
 
+/* Takes the mount points that this node lacks out of the pending changes. Returns them, or NULL. */
+static Atoll__Lxc__V1__File *hold_back_volumes(struct compute_ct_task *worker)
+{
+    const struct atl_message *table = &atl_msg_lxc_v1_Config;
+    Atoll__Lxc__V1__File *held = NULL;
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    if (worker->doc.pending == NULL || worker->doc.pending->config == NULL)
+        return NULL;
+    Atoll__Lxc__V1__Config *pending = worker->doc.pending->config;
+    atl_params_encode(table, &pending->base, &worker->arena, &params, &count);
+    for (size_t i = 0; i < count; i++) {
+        ProtobufCMessage *one = NULL;
+        if (!compute_guest_lacks_volume(&worker->guest, params[i].value) ||
+            atl_params_decode(table, &params[i], 1, &worker->arena, &one,
+                              atl_arena_new(&worker->arena, struct atl_errors)) != ATL_OK)
+            continue;
+        if (held == NULL) {
+            held = pb_lxc_file_new(&worker->arena);
+            held->config = pb_lxc_config_new(&worker->arena);
+        }
+        atl_message_merge(table, &held->config->base, one, &worker->arena);
+        atl_task_warn(worker->task, "%s stays pending, because this node lacks its volume", params[i].name);
+        (void)atl_message_clear(table, &pending->base, params[i].name);
+    }
+    return held;
+}
+
 static enum atl_code apply_pending(struct compute_ct_task *worker, struct atl_error *err)
 {
+    Atoll__Lxc__V1__File *held = hold_back_volumes(worker);
     if (!compute_ct_doc_apply_pending(&worker->doc))
         return ATL_OK;
+    worker->doc.pending = held;
     atl_task_log(worker->task, "applying the pending changes");
     return compute_ct_write_config(worker, err);
 }

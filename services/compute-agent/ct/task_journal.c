@@ -71,6 +71,8 @@ enum atl_code compute_ct_task_repair(struct atl_task *task, const uint8_t *spec,
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
+    if (code == ATL_OK)
+        code = compute_ct_hooks.adopt_replica(&worker, err);
     if (code != ATL_OK)
         return code;
     const char *journal = worker.doc.now->journal;

@@ -20,7 +20,7 @@ static enum atl_code for_each_volume(struct compute_ct_task *worker, const char 
     for (; code == ATL_OK && slot->name != NULL; slot++) {
         if (!slot->repeated)
             code = compute_guest_snapshot_volume(&worker->guest, step, *slot->volume, name, err);
-        if (step != COMPUTE_VOLUME_DRAFT)
+        if (step != COMPUTE_VOLUME_DRAFT && step != COMPUTE_VOLUME_FIND_SNAPSHOT)
             compute_crash_at_step(worker->task, "ct-snapshot-volume-done");
     }
     return code;
@@ -202,6 +202,11 @@ enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, const uint8
 enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *const *words,
                                         struct atl_error *err)
 {
+    if (compute_ct_check_has_snapshot(&worker->doc, words[0], true, NULL) != ATL_OK) {
+        atl_task_warn(worker->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
+                      words[0]);
+        return compute_ct_journal_write(worker, NULL, NULL, err);
+    }
     enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
     if (code == ATL_OK && compute_ct_task_is_running(worker, worker->vmid))
         code = compute_ct_stop_guest(worker, worker->doc.now->config->hookscript, err);
@@ -220,6 +225,8 @@ enum atl_code compute_ct_task_roll_back(struct atl_task *task, const uint8_t *sp
     enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
     if (code == ATL_OK)
         code = compute_ct_check_has_snapshot(&worker.doc, worker.spec->snapname, true, err);
+    if (code == ATL_OK)
+        code = for_each_volume(&worker, worker.spec->snapname, COMPUTE_VOLUME_FIND_SNAPSHOT, err);
     if (code == ATL_OK)
         code = compute_ct_journal_write(
             &worker, "rollback", atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname), err);

@@ -1,5 +1,5 @@
 /* The module of operations on the volumes of VMs. It shares the state of the VM module. */
-#include "disks/operation.h"
+#include "disks/journal.h"
 #include "disks/rpc.h"
 #include "vm/hooks.h"
 
@@ -20,6 +20,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
     compute_vm_snapshots_serve(qemu);
     compute_vm_disks_serve(qemu);
+    compute_guest_info_on_locked_arrival(qemu->infos, compute_vm_operation_arrived, qemu);
     *ret_self = qemu;
     return ATL_OK;
 }
@@ -34,7 +35,7 @@ static const struct atl_task_type tasks[] = {
     {"qmsnapshot", compute_vm_task_snapshot}, {"qmdelsnapshot", compute_vm_task_delete_snapshot},
     {"qmrollback", compute_vm_task_rollback}, {"qmsuspend", compute_vm_task_hibernate},
     {"qmclone", compute_vm_task_clone},       {"qmtemplate", compute_vm_task_template},
-    {"qmmove", compute_vm_task_move_disk},
+    {"qmmove", compute_vm_task_move_disk},    {"qmrepair", compute_vm_task_repair},
 };
 
 const struct compute_module compute_disks_module = {

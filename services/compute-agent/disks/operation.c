@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "disks/journal.h"
 #include "guest/crash.h"
 #include "io/wait.h"
 #include "pure/volid.h"
@@ -19,6 +20,12 @@ enum atl_code compute_vm_write_note(struct compute_vm_task *worker, const char *
 
 const char *compute_vm_read_note(struct compute_vm_task *worker, const char *name)
 {
+    const Atoll__Qemu__V1__Journal *journal = worker->journal;
+    for (size_t i = 0; journal != NULL && i < journal->n_note; i++)
+        if (strcmp(journal->note[i]->name, name) == 0)
+            return journal->note[i]->text;
+    if (journal != NULL)
+        return "";
     const char *upid = worker->spec->upid != NULL ? worker->spec->upid : atl_task_upid(worker->task);
     return atl_task_read_note(worker->task, upid, name, &worker->arena);
 }
@@ -109,9 +116,19 @@ enum atl_code compute_vm_note_dropped(struct compute_vm_task *worker, const char
     return text.length > 0 ? compute_vm_write_note(worker, "dropped", text.data, err) : ATL_OK;
 }
 
+/* The notes of another node say nothing about this node's local volumes. */
+static bool is_foreign(struct compute_vm_task *worker, const char *volid)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    return worker->journal != NULL &&
+           (compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, NULL) !=
+                ATL_OK ||
+            !info->shared);
+}
+
 static bool free_unless_named(struct compute_vm_task *worker, const char *text, const char *volid)
 {
-    return atl_volid_named(text, strlen(text), volid) ||
+    return atl_volid_named(text, strlen(text), volid) || is_foreign(worker, volid) ||
            compute_guest_free_volumes(&worker->guest, &volid, 1);
 }
 
@@ -175,7 +192,7 @@ static enum atl_code lock_guest(struct compute_vm_task *worker, const struct com
         code = compute_vm_write_note(worker, "locked", "1", err);
     if (code != ATL_OK)
         return code;
-    worker->file.main->state->lock = atl_arena_strdup(&worker->arena, operation->lock);
+    compute_vm_journal_begin(worker, operation->name, operation->lock);
     code = compute_vm_write_config(worker, err);
     compute_guest_release_lock(&worker->guest); /* other commands now fail at once */
     return code;
@@ -202,12 +219,12 @@ static enum atl_code settle_once(struct compute_vm_task *worker, const struct co
     crash_at(worker, operation, "freed");
     if (compute_guest_lock_is(worker->file.main->state->lock, operation->lock))
         worker->file.main->state->lock = NULL;
+    worker->file.main->journal = NULL;
     return compute_vm_write_config(worker, err);
 }
 
-/* Waits for a service that is restarting. */
-static enum atl_code settle(struct compute_vm_task *worker, const struct compute_vm_operation *operation,
-                            struct atl_error *err)
+enum atl_code compute_vm_settle(struct compute_vm_task *worker, const struct compute_vm_operation *operation,
+                                struct atl_error *err)
 {
     struct atl_error error = {0};
     struct atl_wait wait = atl_wait_tries(SETTLE_TRIES, 500 * ATL_MS);
@@ -225,7 +242,8 @@ enum atl_code compute_vm_operate(struct compute_vm_task *worker, const struct co
 {
     if (worker->spec->upid != NULL) {
         atl_task_log(worker->task, "cleaning up after the interrupted task %s", worker->spec->upid);
-        return compute_vm_read_note(worker, "locked")[0] != '\0' ? settle(worker, operation, err) : ATL_OK;
+        return compute_vm_read_note(worker, "locked")[0] != '\0' ? compute_vm_settle(worker, operation, err)
+                                                                 : ATL_OK;
     }
     enum atl_code code = lock_guest(worker, operation, err);
     if (code != ATL_OK)
@@ -235,9 +253,11 @@ enum atl_code compute_vm_operate(struct compute_vm_task *worker, const struct co
         code = operation->work(worker, err);
     crash_at(worker, operation, "worked");
     if (code == ATL_OK)
-        return settle(worker, operation, err);
+        return compute_vm_settle(worker, operation, err);
+    if (worker->is_stalled) /* the agent settles the operation when the guest has been stopped */
+        return code;
     struct atl_error error = {0};
-    if (settle(worker, operation, &error) != ATL_OK)
+    if (compute_vm_settle(worker, operation, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s", error.text);
     return code;
 }

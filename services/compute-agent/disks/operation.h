@@ -5,7 +5,7 @@
  * An operation sets `lock` in the guest's file, works, and then settles: it reads the file and the state of
  * QEMU, completes or undoes the work, frees the volumes that the file does not name, and unlocks. If the
  * worker is killed, the agent starts a task of the same type that only settles. Notes in the first task's
- * folder tell it what the file cannot.
+ * folder tell it what the file cannot. After a failover, the new node settles from the journal (journal.h).
  */
 #ifndef COMPUTE_DISKS_OPERATION_H
 #define COMPUTE_DISKS_OPERATION_H
@@ -30,6 +30,10 @@ struct compute_vm_operation {
 ATL_MUST_CHECK enum atl_code compute_vm_operate(struct compute_vm_task *worker,
                                                 const struct compute_vm_operation *operation,
                                                 struct atl_error *err);
+/* The last step of compute_vm_operate(). It waits for a service that is restarting. */
+ATL_MUST_CHECK enum atl_code compute_vm_settle(struct compute_vm_task *worker,
+                                               const struct compute_vm_operation *operation,
+                                               struct atl_error *err);
 /* A whole task: initializes a worker and calls compute_vm_operate(). */
 ATL_MUST_CHECK enum atl_code compute_vm_run_operation(struct atl_task *task, const uint8_t *spec, size_t size,
                                                       const struct compute_vm_operation *operation,
@@ -109,6 +113,10 @@ ATL_MUST_CHECK enum atl_code compute_vm_check_no_clones(struct compute_vm_task *
                                                         struct atl_error *err);
 
 /* --- the tasks --- */
+
+extern const struct compute_vm_operation compute_vm_snapshot_operation, compute_vm_delete_snapshot_operation,
+    compute_vm_rollback_operation, compute_vm_hibernate_operation, compute_vm_template_operation,
+    compute_vm_move_operation, compute_vm_handover_operation;
 
 atl_task_fn compute_vm_task_snapshot, compute_vm_task_delete_snapshot, compute_vm_task_rollback,
     compute_vm_task_hibernate, compute_vm_task_clone, compute_vm_task_template, compute_vm_task_move_disk;

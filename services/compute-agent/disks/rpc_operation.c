@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/work.msg.h"
+#include "disks/journal.h"
 #include "disks/rpc.h"
 #include "io/log.h"
 
@@ -94,7 +95,55 @@ static void recover_change(struct compute_vm_module *qemu, const struct atl_task
         start_recovery(qemu, info, spec);
 }
 
-void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
+/* Settles the operation in the guest's journal if no task works on it. own: also one of this node. */
+static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_file file;
+    struct atl_task_info info;
+    struct atl_error error = {0};
+    const struct compute_guest_info *guest = compute_guest_info_find(qemu->infos, vmid);
+    if (!qemu->swept || guest == NULL || guest->lock == NULL ||
+        compute_vm_load_config(qemu, vmid, &arena, &file, NULL, NULL) != ATL_OK)
+        return;
+    const Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(&file);
+    if (journal == NULL || compute_guest_has_active_task(qemu->compute, vmid))
+        return;
+    if (strcmp(journal->node, qemu->compute->options.node) == 0) {
+        const Atoll__Qemu__V1__Work *spec =
+            own && atl_task_status(qemu->compute->reader, journal->upid, &info, NULL) == ATL_OK &&
+                    has_failed(&info)
+                ? read_spec(qemu, &info, &arena)
+                : NULL;
+        if (spec != NULL)
+            start_recovery(qemu, &info, spec);
+        return;
+    }
+    const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
+    if (compute_task_begin_internal(qemu->compute, "qmrepair", id,
+                                    &compute_vm_task_spec_new(qemu, NULL, vmid, &arena)->base, NULL,
+                                    &error) != ATL_OK)
+        atl_log(ATL_ERROR, "clean-up-failed", "cannot repair VM %s: %s", id, error.text);
+}
+
+void compute_vm_operation_arrived(uint32_t vmid, void *user)
+{
+    repair_guest(user, vmid, false);
+}
+
+/* A failed operation may have met a QEMU that was being stopped. A start that met the lock tries again. */
+static void repair_after(struct compute_vm_module *qemu, const struct atl_task_info *info)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const uint32_t vmid = (uint32_t)strtoul(info->parts.id, NULL, 10);
+    const Atoll__Qemu__V1__Work *spec = has_failed(info) ? read_spec(qemu, info, &arena) : NULL;
+    bool is_stopped = compute_vm_state(qemu, vmid) == COMPUTE_STOPPED;
+    if (compute_list_has("qmstop,qmstart", info->parts.type) ||
+        (spec != NULL && spec->upid == NULL && is_stopped))
+        repair_guest(qemu, vmid, true);
+}
+
+static void recover_operation(struct compute_vm_module *qemu, const struct atl_task_info *info)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (qemu->swept && is_interrupted_change(info))
@@ -106,6 +155,13 @@ void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl
     /* A recovery that crashes is not repeated before the agent restarts. */
     if (spec->upid == NULL && (is_interrupted(info) || holds_reservation(qemu, spec)))
         start_recovery(qemu, info, spec);
+}
+
+void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
+{
+    recover_operation(qemu, info);
+    if (!is_interrupted(info))
+        repair_after(qemu, info);
 }
 
 /* Only the guest's newest operation can hold its lock. Clones are the exception: they share their source. */
@@ -150,4 +206,6 @@ void compute_vm_operation_sweep(struct compute_vm_module *qemu)
             (!is_clone && is_locked && is_interrupted(&infos[i]) && is_newest(infos, i)))
             start_recovery(qemu, &infos[i], spec);
     }
+    for (size_t i = 0; i < compute_guest_info_count(qemu->infos); i++)
+        repair_guest(qemu, compute_guest_info_at(qemu->infos, i)->vmid, false);
 }

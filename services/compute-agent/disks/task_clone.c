@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "disks/operation.h"
+#include "disks/journal.h"
 #include "guest/crash.h"
 #include "guest/handover.h"
 #include "io/fs.h"
@@ -122,7 +122,7 @@ static enum atl_code hold_source(struct clone_op *op, struct atl_error *err)
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK)
         code = compute_vm_write_note(worker, "state", state == COMPUTE_RUNNING ? "running" : "paused", err);
-    worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "clone");
+    compute_vm_journal_begin(worker, "vm-clone", "clone");
     return code == ATL_OK ? compute_vm_write_config(worker, err) : code;
 }
 

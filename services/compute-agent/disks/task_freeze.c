@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "disks/operation.h"
+#include "io/wait.h"
 #include "vm/qmp.h"
 
-enum { PING_S = 15, FREEZE_S = 60, THAW_TRIES = 3 };
+enum { PING_S = 15, FREEZE_S = 60, THAW_PATIENCE_S = 3600 };
 
 static enum atl_code ask_agent(struct compute_vm_task *worker, const char *command, int timeout_s,
                                struct atl_error *err)
@@ -21,26 +22,37 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
     struct atl_error error = {0};
     if (agent == NULL || !agent->enabled || strcmp(compute_vm_read_note(worker, "state"), "running") != 0)
         return ATL_OK;
-    if (ask_agent(worker, "guest-ping", PING_S, &error) == ATL_OK) {
-        /* The note comes first: a freeze that fails may still take effect. */
-        enum atl_code code = compute_vm_write_note(worker, "frozen", "1", err);
-        if (code != ATL_OK)
-            return code;
-        if (ask_agent(worker, "guest-fsfreeze-freeze", FREEZE_S, &error) == ATL_OK) {
-            atl_task_log(worker->task, "froze the guest's file systems");
-            return ATL_OK;
-        }
+    if (agent->has_freeze_fs && !agent->freeze_fs)
+        return ATL_OK;
+    if (ask_agent(worker, "guest-ping", PING_S, &error) != ATL_OK) {
+        /* Clients take a warning for a failure, and many guests boot or run without their agent. */
+        atl_task_log(worker->task, "the guest's file systems are not frozen: %s", error.text);
+        return ATL_OK;
     }
-    atl_task_warn(worker->task, "the guest's file systems are not frozen: %s", error.text);
+    /* The note comes first: a freeze that fails may still take effect. */
+    enum atl_code code = compute_vm_write_note(worker, "frozen", "1", err);
+    if (code != ATL_OK)
+        return code;
+    if (ask_agent(worker, "guest-fsfreeze-freeze", FREEZE_S, &error) == ATL_OK)
+        atl_task_log(worker->task, "froze the guest's file systems");
+    else
+        atl_task_warn(worker->task, "the guest's file systems are not frozen: %s", error.text);
     return ATL_OK;
 }
 
 static void thaw_file_systems(struct compute_vm_task *worker)
 {
     struct atl_error error = {0};
-    for (int i = 0; i < THAW_TRIES; i++) {
-        if (ask_agent(worker, "guest-fsfreeze-thaw", FREEZE_S, &error) == ATL_OK)
+    /* An agent that is still freezing answers nothing, and then leaves the guest frozen. */
+    struct atl_wait wait = atl_wait_begin(THAW_PATIENCE_S * ATL_SECOND, ATL_SECOND);
+    for (int tries = 1; tries <= 3 || (!atl_task_stopped(worker->task) && atl_wait_pause(&wait)); tries++) {
+        if (ask_agent(worker, "guest-fsfreeze-thaw", FREEZE_S, &error) == ATL_OK ||
+            !compute_vm_is_active(worker))
             return;
+        if (tries >= 3 && error.code != ATL_E_DEADLINE && error.code != ATL_E_UNAVAILABLE)
+            break;
+        if (tries == 3)
+            atl_task_log(worker->task, "waiting for the guest agent, to thaw the file systems");
     }
     atl_task_warn(worker->task, "cannot thaw the guest's file systems: %s", error.text);
 }

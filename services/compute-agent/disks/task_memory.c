@@ -235,16 +235,17 @@ static enum atl_code settle_hibernation(struct compute_vm_task *worker, struct a
     return ATL_OK;
 }
 
+const struct compute_vm_operation compute_vm_hibernate_operation = {.name = "vm-hibernate",
+                                                                    .lock = "suspending",
+                                                                    .check = check_hibernation,
+                                                                    .work = hibernate,
+                                                                    .settle = settle_hibernation,
+                                                                    .creates_volumes = true};
+
 enum atl_code compute_vm_task_hibernate(struct atl_task *task, const uint8_t *spec, size_t size,
                                         struct atl_error *err)
 {
-    static const struct compute_vm_operation operation = {.name = "vm-hibernate",
-                                                          .lock = "suspending",
-                                                          .check = check_hibernation,
-                                                          .work = hibernate,
-                                                          .settle = settle_hibernation,
-                                                          .creates_volumes = true};
-    return compute_vm_run_operation(task, spec, size, &operation, err);
+    return compute_vm_run_operation(task, spec, size, &compute_vm_hibernate_operation, err);
 }
 
 enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct atl_error *err)

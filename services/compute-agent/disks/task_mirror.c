@@ -33,7 +33,15 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     alloc.purpose = request->purpose;
     alloc.format = request->format != NULL ? request->format : info->format;
     alloc.size_bytes = info->size_bytes;
-    code = compute_vm_alloc_volume(worker, &alloc, info->used_bytes, ret_volid, err);
+    /* Without discard, QEMU writes the zeroes of the whole disk into a raw image. */
+    bool fills = strcmp(alloc.format, "raw") == 0 && disk->drive != NULL &&
+                 (disk->drive->discard == NULL || strcmp(disk->drive->discard, "on") != 0);
+    if (fills)
+        atl_task_log(worker->task,
+                     "%s: the copy takes the disk's full size; discard=on or qcow2 keep it sparse",
+                     disk->name);
+    code =
+        compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err);
     if (code == ATL_OK)
         code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, *ret_volid,
                                          &info, err);

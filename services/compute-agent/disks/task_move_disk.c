@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "disks/operation.h"
+#include "disks/journal.h"
 #include "guest/crash.h"
 #include "pure/volid.h"
 #include "tree/txn.h"
@@ -94,7 +94,7 @@ static enum atl_code mirror_disk(struct compute_vm_task *worker, const struct co
     if (code == ATL_OK)
         code = compute_vm_wait_for_mirror(worker, disk->name, err);
     if (code == ATL_OK)
-        code = compute_vm_write_note(worker, "pivot", *ret_volid, err);
+        code = compute_vm_journal_note(worker, "pivot", *ret_volid, err);
     return code == ATL_OK ? compute_vm_end_mirror(worker, disk->name, true, err) : code;
 }
 
@@ -238,7 +238,7 @@ static enum atl_code hand_over(struct compute_vm_task *worker, struct atl_error 
     if (code == ATL_OK)
         code = add_to_target(worker, &target, volid, &text, err);
     if (code == ATL_OK)
-        code = compute_vm_write_note(worker, "renamed", volid, err);
+        code = compute_vm_journal_note(worker, "renamed", volid, err);
     if (code == ATL_OK)
         code = rename_volume(worker, old, volid, target.vmid, &volid, err);
     compute_crash_at_step(worker->task, "vm-handover-renamed");
@@ -264,23 +264,28 @@ static enum atl_code settle_handover(struct compute_vm_task *worker, struct atl_
                : code;
 }
 
+const struct compute_vm_operation compute_vm_move_operation = {.name = "vm-move",
+                                                               .lock = "disk",
+                                                               .check = check_move,
+                                                               .work = move_disk,
+                                                               .settle = settle_move,
+                                                               .creates_volumes = true};
+
+const struct compute_vm_operation compute_vm_handover_operation = {.name = "vm-handover",
+                                                                   .lock = "disk",
+                                                                   .check = check_handover,
+                                                                   .work = hand_over,
+                                                                   .settle = settle_handover};
+
 enum atl_code compute_vm_task_move_disk(struct atl_task *task, const uint8_t *spec, size_t size,
                                         struct atl_error *err)
 {
-    static const struct compute_vm_operation move = {.name = "vm-move",
-                                                     .lock = "disk",
-                                                     .check = check_move,
-                                                     .work = move_disk,
-                                                     .settle = settle_move,
-                                                     .creates_volumes = true};
-    static const struct compute_vm_operation handover = {.name = "vm-handover",
-                                                         .lock = "disk",
-                                                         .check = check_handover,
-                                                         .work = hand_over,
-                                                         .settle = settle_handover};
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
     if (code != ATL_OK)
         return code;
-    return compute_vm_operate(&worker, worker.spec->operation->newid != 0 ? &handover : &move, err);
+    return compute_vm_operate(&worker,
+                              worker.spec->operation->newid != 0 ? &compute_vm_handover_operation
+                                                                 : &compute_vm_move_operation,
+                              err);
 }

@@ -53,9 +53,9 @@ static enum atl_code find_open_image(struct compute_vm_task *worker, const char 
 static enum atl_code run_in_qemu(struct compute_vm_task *worker, const char *command, const char *node,
                                  struct atl_error *err)
 {
-    return compute_qmp_run(worker, command,
-                           COMPUTE_JSON({"device", .text = node}, {"name", .text = snapshot_name(worker)}),
-                           err);
+    return compute_qmp_run_watched(
+        worker, command, COMPUTE_JSON({"device", .text = node}, {"name", .text = snapshot_name(worker)}),
+        err);
 }
 
 /* --- delete --- */
@@ -87,7 +87,7 @@ static enum atl_code delete_snapshot(struct compute_vm_task *worker, struct atl_
         if (!compute_disk_has_state(disk) || atl_volid_owner(disk->volid) != worker->spec->vmid ||
             delete_on_disk(worker, disk->volid, &error) == ATL_OK)
             continue;
-        if (!worker->spec->force)
+        if (!worker->spec->force || worker->is_stalled)
             return atl_fail(err, error.code, NULL, "%s: %s", disk->name, error.text);
         atl_task_warn(worker->task, "%s: %s", disk->name, error.text);
     }
@@ -106,14 +106,13 @@ static enum atl_code check_deletion(struct compute_vm_task *worker, struct atl_e
                                    compute_section_volumes(section, worker->spec->vmid, &worker->arena), err);
 }
 
+const struct compute_vm_operation compute_vm_delete_snapshot_operation = {
+    .name = "vm-delsnapshot", .lock = "snapshot-delete", .check = check_deletion, .settle = delete_snapshot};
+
 enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
                                               struct atl_error *err)
 {
-    static const struct compute_vm_operation operation = {.name = "vm-delsnapshot",
-                                                          .lock = "snapshot-delete",
-                                                          .check = check_deletion,
-                                                          .settle = delete_snapshot};
-    return compute_vm_run_operation(task, spec, size, &operation, err);
+    return compute_vm_run_operation(task, spec, size, &compute_vm_delete_snapshot_operation, err);
 }
 
 /* --- take --- */
@@ -217,19 +216,29 @@ static enum atl_code settle_snapshot(struct compute_vm_task *worker, struct atl_
     return code == ATL_OK ? delete_snapshot(worker, err) : code;
 }
 
+const struct compute_vm_operation compute_vm_snapshot_operation = {.name = "vm-snapshot",
+                                                                   .lock = "snapshot",
+                                                                   .check = check_snapshot,
+                                                                   .work = take_snapshot,
+                                                                   .settle = settle_snapshot,
+                                                                   .creates_volumes = true};
+
 enum atl_code compute_vm_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
                                        struct atl_error *err)
 {
-    static const struct compute_vm_operation operation = {.name = "vm-snapshot",
-                                                          .lock = "snapshot",
-                                                          .check = check_snapshot,
-                                                          .work = take_snapshot,
-                                                          .settle = settle_snapshot,
-                                                          .creates_volumes = true};
-    return compute_vm_run_operation(task, spec, size, &operation, err);
+    return compute_vm_run_operation(task, spec, size, &compute_vm_snapshot_operation, err);
 }
 
 /* --- roll back --- */
+
+static enum atl_code check_data(struct compute_vm_task *worker, const struct compute_disk *disk,
+                                struct atl_error *err)
+{
+    enum atl_code code = check_disk(worker, disk, err);
+    return code == ATL_OK ? compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_FIND_SNAPSHOT,
+                                                          disk->volid, snapshot_name(worker), err)
+                          : code;
+}
 
 static enum atl_code check_rollback(struct compute_vm_task *worker, struct atl_error *err)
 {
@@ -241,7 +250,11 @@ static enum atl_code check_rollback(struct compute_vm_task *worker, struct atl_e
     enum atl_code code = ATL_OK;
     for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
          disk++)
-        code = compute_disk_has_state(disk) ? check_disk(worker, disk, err) : ATL_OK;
+        code = compute_disk_has_state(disk) ? check_data(worker, disk, err) : ATL_OK;
+    const char *memory = compute_section_settings(section, &worker->arena)->state->vmstate;
+    if (code == ATL_OK && memory != NULL && compute_guest_lacks_volume(&worker->guest, memory))
+        return atl_fail(err, ATL_E_STATE, NULL, "the memory of snapshot '%s' is missing: '%s' does not exist",
+                        snapshot_name(worker), memory);
     const char **volumes = compute_section_volumes(worker->file.sections, worker->spec->vmid, &worker->arena);
     size_t count = 0; /* the disks become unused, which leaves the cloud-init drive and the memory */
     for (const char **volid = volumes; *volid != NULL; volid++) {
@@ -272,8 +285,11 @@ static enum atl_code stop_for_rollback(struct compute_vm_task *worker, struct at
 static enum atl_code roll_back(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct atl_section *section = find_snapshot(worker);
-    if (section == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", snapshot_name(worker));
+    if (section == NULL || compute_section_settings(section, &worker->arena)->snapstate != NULL) {
+        atl_task_warn(worker->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
+                      snapshot_name(worker));
+        return ATL_OK;
+    }
     enum atl_code code = stop_for_rollback(worker, err);
     for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
          disk++) {
@@ -316,14 +332,15 @@ static enum atl_code start_after_rollback(struct compute_vm_task *worker, struct
     return code == ATL_OK && worker->memory != NULL ? compute_qmp_resume_and_announce(worker, err) : code;
 }
 
+const struct compute_vm_operation compute_vm_rollback_operation = {
+    .name = "vm-rollback", .lock = "rollback", .check = check_rollback, .settle = roll_back};
+
 enum atl_code compute_vm_task_rollback(struct atl_task *task, const uint8_t *spec, size_t size,
                                        struct atl_error *err)
 {
-    static const struct compute_vm_operation operation = {
-        .name = "vm-rollback", .lock = "rollback", .check = check_rollback, .settle = roll_back};
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
     if (code == ATL_OK)
-        code = compute_vm_operate(&worker, &operation, err);
+        code = compute_vm_operate(&worker, &compute_vm_rollback_operation, err);
     return code == ATL_OK && worker.spec->upid == NULL ? start_after_rollback(&worker, err) : code;
 }

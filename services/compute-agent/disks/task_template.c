@@ -63,10 +63,11 @@ static enum atl_code convert_disks(struct compute_vm_task *worker, struct atl_er
     return compute_vm_write_config(worker, err);
 }
 
+const struct compute_vm_operation compute_vm_template_operation = {
+    .name = "vm-template", .lock = "disk", .check = check_template, .settle = convert_disks};
+
 enum atl_code compute_vm_task_template(struct atl_task *task, const uint8_t *spec, size_t size,
                                        struct atl_error *err)
 {
-    static const struct compute_vm_operation operation = {
-        .name = "vm-template", .lock = "disk", .check = check_template, .settle = convert_disks};
-    return compute_vm_run_operation(task, spec, size, &operation, err);
+    return compute_vm_run_operation(task, spec, size, &compute_vm_template_operation, err);
 }

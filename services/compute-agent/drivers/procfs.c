@@ -184,6 +184,27 @@ void compute_pids_fill(struct compute_pids *pids, struct compute_sample *samples
     }
 }
 
+uint64_t compute_guest_io_bytes(uint32_t vmid)
+{
+    struct compute_pids pids = {0};
+    char path[48];
+    char text[512] = "";
+    scan_processes(&pids);
+    const struct compute_pid *entry = find_pid(&pids, vmid);
+    (void)snprintf(path, sizeof path, "/proc/%" PRId64 "/io",
+                   entry != NULL ? (int64_t)entry->process.pid : 0);
+    compute_pids_done(&pids);
+    (void)atl_fs_read_text(path, text, sizeof text, &(const struct atl_fs_read_options){.truncate = true},
+                           NULL);
+    static const char *const keys[] = {"rchar:", "wchar:", "\nread_bytes:", "\nwrite_bytes:"};
+    uint64_t total = 0;
+    for (size_t i = 0; i < ATL_COUNT(keys); i++) {
+        const char *line = strstr(text, keys[i]);
+        total += line != NULL ? strtoull(line + strlen(keys[i]), NULL, 10) : 0;
+    }
+    return total >> 16 << 16; /* an idle event loop reads a few bytes too */
+}
+
 bool compute_kill_guest(uint32_t vmid, int timeout_ms)
 {
     struct compute_pids pids = {0};

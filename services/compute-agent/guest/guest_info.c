@@ -7,6 +7,8 @@
 
 struct compute_guest_info_table {
     compute_guest_info_fn *read;
+    compute_guest_arrival_fn *on_arrival;
+    void *user;
     struct compute_guest_info **rows; /* sorted by id */
     size_t count;
     size_t capacity;
@@ -72,7 +74,10 @@ static void on_file_changed(const char *path, const struct atl_file *file, void 
     struct compute_guest_info *row = atl_new0(struct compute_guest_info);
     row->vmid = vmid;
     if (file != NULL && table->read(file, row) == ATL_OK) {
+        bool arrives = row->lock != NULL && compute_guest_info_find(table, vmid) == NULL;
         insert_row(table, row);
+        if (arrives && table->on_arrival != NULL)
+            table->on_arrival(vmid, table->user);
         return;
     }
     row_free(row);
@@ -87,6 +92,13 @@ struct compute_guest_info_table *compute_guest_info_open(struct atl_tree_cache *
     atl_tree_cache_each(tree_cache, prefix, on_file_changed, table);
     atl_tree_cache_on_change(tree_cache, prefix, on_file_changed, table);
     return table;
+}
+
+void compute_guest_info_on_locked_arrival(struct compute_guest_info_table *table,
+                                          compute_guest_arrival_fn *fn, void *user)
+{
+    table->on_arrival = fn;
+    table->user = user;
 }
 
 void compute_guest_info_close(struct compute_guest_info_table **table_pointer)

@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/wait.h"
+#include "pure/replica_record.h"
 
 enum { WAIT_MS = 500, STOP_TRIES = 600 };
 
@@ -53,6 +54,7 @@ enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, en
     } steps[] = {
         [COMPUTE_VOLUME_DRAFT] = {&atl_rpc_storage_v1_Volumes_Snapshot, "copying"},
         [COMPUTE_VOLUME_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_Snapshot, "taking the snapshot of"},
+        [COMPUTE_VOLUME_FIND_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_FindSnapshot, "checking"},
         [COMPUTE_VOLUME_ROLLBACK] = {&atl_rpc_storage_v1_Volumes_Rollback, "rolling back"},
         [COMPUTE_VOLUME_DELETE_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_DeleteSnapshot,
                                             "removing the snapshot of"},
@@ -70,6 +72,19 @@ enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, en
         return code;
     const char *label = atl_arena_format(guest->arena, "%s '%s'", steps[step].label, volid);
     return wait_for_job(guest, ((const Atoll__Storage__V1__VolumeJob *)output)->job, label, cancellable, err);
+}
+
+bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *value)
+{
+    for (const char **volid = atl_replica_volumes_in(value, strlen(value), guest->vmid, guest->arena);
+         *volid != NULL; volid++) {
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        if (strstr(*volid, "-cloudinit") == NULL &&
+            compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, *volid, &info, NULL) ==
+                ATL_E_ABSENT)
+            return true;
+    }
+    return false;
 }
 
 enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,

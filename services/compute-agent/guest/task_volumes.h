@@ -11,12 +11,19 @@
 enum compute_volume_step {
     COMPUTE_VOLUME_DRAFT, /* copies the data while the guest runs; does nothing on other storages */
     COMPUTE_VOLUME_SNAPSHOT,
+    COMPUTE_VOLUME_FIND_SNAPSHOT, /* changes nothing */
     COMPUTE_VOLUME_ROLLBACK,
     COMPUTE_VOLUME_DELETE_SNAPSHOT, /* also runs in a stopped task */
 };
 ATL_MUST_CHECK enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest,
                                                            enum compute_volume_step step, const char *volid,
                                                            const char *name, struct atl_error *err);
+
+/*
+ * True if the value of a setting names a volume of the guest that this node lacks. A pending disk is not
+ * replicated, so a guest that has failed over may have left it behind.
+ */
+bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *value);
 
 /* Runs Volumes.Copy. The results of all functions live in the guest's arena. */
 ATL_MUST_CHECK enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,

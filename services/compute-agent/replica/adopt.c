@@ -69,8 +69,8 @@ static enum atl_code promote_disks(struct compute_guest_task *guest,
     const char *const *volumes = NULL;
     enum atl_code code = list_volumes(guest, &volumes, err);
     for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
-        const Atoll__Replication__V1__ReplicaDisk *disk = replica->disk[i];
-        const char *volid = disk->volid;
+        Atoll__Replication__V1__ReplicaDisk disk = *replica->disk[i];
+        const char *volid = disk.volid;
         struct compute_replica_settling how = {.role = "promote"};
         const bool is_dropped = !is_used(volumes, volid); /* after the last run */
         /* A disk move or a conversion to a template renames a volume. This may be its only copy. */
@@ -78,16 +78,119 @@ static enum atl_code promote_disks(struct compute_guest_task *guest,
             compute_guest_free_volumes(guest, &volid, 1);
             continue;
         }
-        if (disk->generation == NULL)
+        if (is_dropped && disk.generation == NULL)
+            disk.generation = disk.deleted_generation;
+        if (disk.generation == NULL)
             continue;
         if (is_dropped)
             atl_task_warn(guest->task, "keeping '%s': it may hold the data of a volume that this node lacks",
                           volid);
         if (replica->complete) /* otherwise a guest that migrated live may already have written */
-            how.bitmap = atl_arena_format(guest->arena, COMPUTE_REPLICA_BITMAP "%s", disk->generation);
-        code = compute_replica_settle(guest, disk, &how, err);
+            how.bitmap = atl_arena_format(guest->arena, COMPUTE_REPLICA_BITMAP "%s", disk.generation);
+        code = compute_replica_settle(guest, &disk, &how, err);
     }
     return code;
+}
+
+/* Removes the replicas of deleted volumes whose ids now belong to other volumes. */
+static enum atl_code drop_namesakes(struct compute_guest_task *guest,
+                                    const Atoll__Replication__V1__Replica *replica, struct atl_error *err)
+{
+    Atoll__Replication__V1__Replica kept = pb_replication_replica();
+    const char *const *volumes = NULL;
+    enum atl_code code = list_volumes(guest, &volumes, err);
+    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
+        Atoll__Replication__V1__ReplicaDisk *disk = replica->disk[i];
+        if (disk->deleted_generation == NULL || !is_used(volumes, disk->volid))
+            pb_replication_replica_add_disk(&kept, guest->arena, NULL, disk);
+        else
+            atl_task_log(guest->task, "'%s' is newer than the replica, so this node lacks it", disk->volid);
+    }
+    if (code != ATL_OK || kept.n_disk == replica->n_disk)
+        return code;
+    for (const char *const *volid = volumes; *volid != NULL; volid++) {
+        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
+        pb_replication_replica_disk_copy_volid(disk, guest->arena, *volid);
+        if (atl_replica_find_disk(replica, *volid) == NULL)
+            pb_replication_replica_add_disk(&kept, guest->arena, NULL, disk);
+    }
+    return compute_replica_drop(guest, NULL, &kept, err);
+}
+
+/* --- snapshots: a replica holds only the current state of a disk --- */
+
+/* Counts the volumes of a snapshot that are replicas on this node, and those that have the snapshot's data.
+ */
+static void count_volumes(struct compute_guest_task *guest, const Atoll__Replication__V1__Replica *replica,
+                          const char *name, size_t *ret_lost, size_t *ret_intact)
+{
+    const char *text = atl_arena_strndup(guest->arena, guest->file.bytes, guest->file.size);
+    const char *section = strstr(text, atl_arena_format(guest->arena, "\n[%s]", name));
+    if (section == NULL)
+        return;
+    const char *end = strstr(section + 1, "\n[");
+    size_t size = end != NULL ? (size_t)(end - section) : strlen(section);
+    for (const char **volid = atl_replica_volumes_in(section, size, guest->vmid, guest->arena);
+         *volid != NULL; volid++) {
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        if (strstr(*volid, "-cloudinit") != NULL)
+            continue;
+        if (atl_replica_find_disk(replica, *volid) != NULL ||
+            compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, *volid, &info, NULL) ==
+                ATL_E_ABSENT)
+            (*ret_lost)++;
+        else
+            (*ret_intact)++;
+    }
+}
+
+/* A snapshot that still has data somewhere is only marked, so that its deletion frees that data. */
+static bool drop_snapshots(struct compute_guest_task *guest, const Atoll__Replication__V1__Replica *replica,
+                           const struct compute_snapshots *snapshots)
+{
+    bool has_changed = false;
+    for (size_t i = *snapshots->count; i > 1; i--) {
+        struct atl_section *section = &(*snapshots->sections)[i - 1];
+        const char *name = section->name;
+        size_t lost = 0;
+        size_t intact = 0;
+        if (compute_snapshots_is_snapshot(section))
+            count_volumes(guest, replica, name, &lost, &intact);
+        if (lost == 0)
+            continue;
+        atl_task_log(guest->task, "snapshot '%s' is lost, because a replica has no snapshots", name);
+        if (intact > 0)
+            compute_snapshots_set(snapshots, section, "snapstate", "delete");
+        else
+            compute_snapshots_remove(snapshots, name);
+        has_changed = true;
+    }
+    return has_changed;
+}
+
+static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
+                                      const Atoll__Replication__V1__Replica *replica, struct atl_error *err)
+{
+    struct compute_guest_task writer = *guest;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_file file;
+    struct compute_ct_doc doc;
+    const bool is_ct = guest->kind == &compute_ct_kind;
+    enum atl_code code = compute_guest_read_file(&writer, err);
+    if (code == ATL_OK)
+        code = is_ct ? compute_ct_doc_read(writer.file.bytes, writer.file.size, guest->arena, &doc, err)
+                     : compute_file_read(writer.file.bytes, writer.file.size, guest->arena, &file, err);
+    if (code != ATL_OK)
+        return code;
+    const struct compute_snapshots snapshots =
+        is_ct ? compute_ct_snapshots(&doc) : compute_file_snapshots(&file);
+    if (!drop_snapshots(&writer, replica, &snapshots))
+        return ATL_OK;
+    if (is_ct)
+        compute_ct_doc_write(&doc, &text);
+    else
+        compute_file_write(&file, &text);
+    return compute_guest_write_file(&writer, &text, err);
 }
 
 /* The former owner keeps volumes with the same ids. This entry allows a later run to replace them. */
@@ -102,6 +205,15 @@ static Atoll__Replication__V1__Replica *describe_originals(struct compute_guest_
         pb_replication_replica_add_disk(originals, guest->arena, NULL, disk);
     }
     return originals;
+}
+
+static Atoll__Replication__V1__Failover *describe_failover(struct compute_guest_task *guest, char *node,
+                                                           const Atoll__Replication__V1__Replica *replica)
+{
+    Atoll__Replication__V1__Failover *failover = pb_replication_failover_new(guest->arena);
+    failover->node = node;
+    failover->replica_time = replica->time;
+    return failover;
 }
 
 static enum atl_code check_usable(struct compute_guest_task *guest, struct compute_vm_task *vm,
@@ -131,38 +243,65 @@ static enum atl_code adopt_locked(struct compute_guest_task *guest, struct compu
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, guest->node);
     if (replica != NULL && !migrated)
         code = check_usable(guest, vm, replica, err);
+    const bool fails_over = replica != NULL && !migrated && !replica->is_final && has_generations(replica);
+    if (code == ATL_OK && replica != NULL)
+        code = drop_namesakes(guest, replica, err);
     if (code == ATL_OK && replica != NULL)
         code = promote_disks(guest, replica, err);
+    if (code == ATL_OK && fails_over)
+        code = forget_snapshots(guest, replica, err);
     if (code != ATL_OK)
         return code;
+    record.data->failover = fails_over ? describe_failover(guest, record.data->owner, replica) : NULL;
     if (replica != NULL) {
+        Atoll__Replication__V1__Replica *originals = describe_originals(guest, record.data->owner, replica);
         atl_task_log(guest->task, "the guest now uses its replica on this node");
-        atl_replica_put(record.data, describe_originals(guest, record.data->owner, replica), guest->arena);
+        pb_replication_replica_set_outdated(originals, fails_over);
+        atl_replica_put(record.data, originals, guest->arena);
         atl_replica_remove(record.data, guest->node);
     }
     pb_replication_record_copy_owner(record.data, guest->arena, guest->node);
     return compute_replica_write_record(guest, &record, err);
 }
 
-/* vm is NULL for a container. */
+/* vm is NULL for a container. *ret_failed_over: the guest's file may have changed, also in another task. */
 static enum atl_code adopt_replica(struct compute_guest_task *guest, struct compute_vm_task *vm,
-                                   bool migrated, struct atl_error *err)
+                                   bool migrated, bool *ret_failed_over, struct atl_error *err)
 {
     struct compute_replica_record record = {0};
     ATL_CLOSE_AT_EXIT int lock = -1;
     enum atl_code code = compute_replica_read_record(guest, &record, err);
-    if (code != ATL_OK || strcmp(record.data->owner, guest->node) == 0)
+    if (code == ATL_OK && strcmp(record.data->owner, guest->node) != 0) {
+        code = compute_replica_lock(guest, COMPUTE_REPLICA_ADOPT_LOCK, lock_within, &lock, err);
+        if (code == ATL_OK)
+            code = adopt_locked(guest, vm, migrated, err);
+        if (code == ATL_OK)
+            code = compute_replica_read_record(guest, &record, err);
+    }
+    if (code != ATL_OK || record.data->failover == NULL)
         return code;
-    code = compute_replica_lock(guest, COMPUTE_REPLICA_ADOPT_LOCK, lock_within, &lock, err);
-    return code == ATL_OK ? adopt_locked(guest, vm, migrated, err) : code;
+    atl_task_log(guest->task, "after its last failover the guest %s",
+                 atl_replica_describe_failover(record.data, guest->arena));
+    *ret_failed_over = true;
+    return ATL_OK;
 }
 
 enum atl_code compute_replica_adopt(struct compute_vm_task *worker, bool migrated, struct atl_error *err)
 {
-    return adopt_replica(&worker->guest, worker, migrated, err);
+    bool failed_over = false;
+    enum atl_code code = adopt_replica(&worker->guest, worker, migrated, &failed_over, err);
+    if (code != ATL_OK || !failed_over || worker->guest.file.bytes == NULL)
+        return code;
+    struct compute_guest_task reader = worker->guest;
+    code = compute_guest_read_file(&reader, err);
+    if (code != ATL_OK || atl_revision_equal(reader.file.revision, worker->guest.file.revision))
+        return code;
+    return compute_vm_read_config(worker, err);
 }
 
 enum atl_code compute_replica_adopt_ct(struct compute_ct_task *worker, struct atl_error *err)
 {
-    return adopt_replica(&worker->guest, NULL, false, err);
+    bool failed_over = false;
+    enum atl_code code = adopt_replica(&worker->guest, NULL, false, &failed_over, err);
+    return code == ATL_OK && failed_over ? compute_ct_read_config(worker, err) : code;
 }

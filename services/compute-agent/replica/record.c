@@ -40,7 +40,10 @@ enum atl_code compute_replica_write_record(struct compute_guest_task *guest,
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     compute_guest_path(guest->kind, record->data->owner, guest->vmid, guest_path);
-    atl_txn_exists(&txn, guest_path);
+    if (record->guest_revision != NULL)
+        atl_txn_compare(&txn, guest_path, *record->guest_revision);
+    else
+        atl_txn_exists(&txn, guest_path);
     if (record->exists)
         atl_txn_compare(&txn, path, record->revision);
     else

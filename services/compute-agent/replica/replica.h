@@ -54,6 +54,8 @@ struct compute_replica_record {
     Atoll__Replication__V1__Record *data; /* if there is no file: empty, and owned by this node */
     bool exists;
     struct atl_revision revision;
+    const struct atl_revision
+        *guest_revision; /* a write needs this revision of the guest's file; NULL: any */
 };
 
 ATL_MUST_CHECK enum atl_code compute_replica_read_record(struct compute_guest_task *guest,
@@ -106,6 +108,7 @@ struct compute_replica_sync {
     struct compute_replica_record record;
     struct compute_replica_disk *disks;
     size_t disk_count;
+    const char *disk_list; /* see atl_replica_disk_list() */
     char generation[17];
     int64_t time;        /* of the capture */
     uint64_t sent_bytes; /* size of the staged images */

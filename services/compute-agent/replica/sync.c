@@ -1,7 +1,9 @@
 /* Replication: one run, which brings the replica on one node up to date. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "atoll/replication/v1/replica.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
@@ -9,6 +11,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
+#include "pure/volid.h"
 #include "replica/replica.h"
 
 /* Completes an interrupted run on the target, and forgets the disks that the target has lost. */
@@ -67,6 +70,7 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
                       ? compute_replica_disks(sync->vm->file.main->config, guest->arena, &count)
                       : compute_replica_ct_disks(sync->ct->doc.now->config, guest->arena, &count);
     sync->disk_count = 0;
+    sync->disk_list = atl_replica_disk_list(guest->file.bytes, guest->file.size, guest->vmid, guest->arena);
     for (size_t i = 0; i < count; i++) {
         struct compute_replica_disk disk = sync->disks[i];
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
@@ -150,6 +154,10 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
     pb_replication_replica_copy_node(replica, arena, sync->target);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, sync->time);
+    if (sync->selected != NULL) { /* if the migration fails, the job runs again at once */
+        pb_replication_replica_set_is_final(replica, true);
+        pb_replication_replica_set_outdated(replica, true);
+    }
     for (size_t i = 0; i < sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &sync->disks[i];
         Atoll__Replication__V1__ReplicaDisk *entry = pb_replication_replica_disk_new(arena);
@@ -165,15 +173,74 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
     return replica;
 }
 
+/* An open file keeps its inode number, even if the user deletes the volume during the run. */
+static void hold_volumes(struct compute_replica_sync *sync)
+{
+    for (size_t i = 0; i < sync->disk_count; i++) {
+        int fd = open(sync->disks[i].path, O_PATH | O_CLOEXEC);
+        sync->disks[i].held_fd = fd > 0 ? fd : 0;
+    }
+}
+
+static void release_volumes(struct compute_replica_sync *sync)
+{
+    for (size_t i = 0; i < sync->disk_count; i++)
+        if (sync->disks[i].held_fd > 0)
+            (void)close(sync->disks[i].held_fd);
+}
+
+static bool is_same_volume(const struct compute_replica_disk *disk)
+{
+    struct stat held;
+    struct stat named;
+    return disk->held_fd == 0 || (fstat(disk->held_fd, &held) == 0 && stat(disk->path, &named) == 0 &&
+                                  held.st_dev == named.st_dev && held.st_ino == named.st_ino);
+}
+
+/* The guest was unlocked while the data travelled. *ret_file is the file that the check has seen. */
+static enum atl_code check_same_disks(struct compute_replica_sync *sync, struct atl_file *ret_file,
+                                      struct atl_error *err)
+{
+    struct compute_guest_task reader = *sync->guest;
+    enum atl_code code = compute_guest_read_file(&reader, err);
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; i < sync->disk_count; i++) {
+        const struct compute_replica_disk *disk = &sync->disks[i];
+        if (!atl_volid_named(reader.file.bytes, reader.file.size, disk->volid) || !is_same_volume(disk))
+            return atl_fail(err, ATL_E_CONFLICT, NULL, "%s was removed or replaced during the run",
+                            disk->name);
+    }
+    *ret_file = reader.file;
+    return ATL_OK;
+}
+
+static enum atl_code write_replica(struct compute_replica_sync *sync,
+                                   Atoll__Replication__V1__Replica *replica, struct atl_error *err)
+{
+    struct compute_guest_task *guest = sync->guest;
+    struct atl_file file = {0};
+    enum atl_code code = check_same_disks(sync, &file, err);
+    if (code != ATL_OK)
+        return code;
+    if (sync->selected == NULL &&
+        strcmp(sync->disk_list, atl_replica_disk_list(file.bytes, file.size, guest->vmid, guest->arena)) != 0)
+        pb_replication_replica_set_outdated(replica, true);
+    atl_replica_put(sync->record.data, replica, guest->arena);
+    sync->record.guest_revision = &file.revision;
+    code = compute_replica_write_record(guest, &sync->record, err);
+    sync->record.guest_revision = NULL;
+    return code;
+}
+
 /* The write of the record decides. The next user of the replica completes the steps after it. */
 static enum atl_code commit_replica(struct compute_replica_sync *sync, struct atl_error *err)
 {
     struct compute_guest_task *guest = sync->guest;
     const struct compute_replica_settling how = {.node = sync->target};
     Atoll__Replication__V1__Replica *replica = describe_replica(sync);
-    atl_replica_put(sync->record.data, replica, guest->arena);
-    enum atl_code code = compute_replica_write_record(guest, &sync->record, err);
-    sync->postponed = code == ATL_E_CONFLICT;
+    enum atl_code code = write_replica(sync, replica, err);
+    sync->postponed = code == ATL_E_CONFLICT || code == ATL_E_ABSENT;
     if (code == ATL_OK)
         compute_crash_at_step(guest->task, "replica-committed");
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
@@ -233,7 +300,12 @@ enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl
                         guest->vmid);
     if (code == ATL_OK)
         code = check_replaceable(sync, err);
+    if (code != ATL_OK)
+        return code;
+    hold_volumes(sync);
+    code = transfer_disks(sync, err);
     if (code == ATL_OK)
-        code = transfer_disks(sync, err);
-    return code == ATL_OK ? commit_replica(sync, err) : code;
+        code = commit_replica(sync, err);
+    release_volumes(sync);
+    return code;
 }

@@ -168,7 +168,8 @@ static enum atl_code take_guest(struct compute_guest_task *guest, struct atl_err
     if (compute_guest_read_file(guest, NULL) == ATL_OK)
         return ATL_OK; /* an earlier attempt has moved the guest */
     for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++)
-        code = compute_replica_settle(guest, replica->disk[i], &how, err);
+        if (replica->disk[i]->generation != NULL)
+            code = compute_replica_settle(guest, replica->disk[i], &how, err);
     if (code != ATL_OK)
         return code;
     request.vmid = guest->vmid;

@@ -8,8 +8,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "drivers/procfs.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "io/thread.h"
 
 enum { ANSWER_MAX = 8 << 20 };
 
@@ -138,6 +140,15 @@ enum atl_code compute_qmp_exchange(const struct compute_driver *driver, void *hy
     return code;
 }
 
+static enum atl_code check_answer(struct json_object *answer, const char *command, struct atl_error *err)
+{
+    if (compute_json_member(answer, "return") != NULL)
+        return ATL_OK;
+    const char *reason = compute_json_text(compute_json_member(answer, "error"), "desc");
+    return atl_fail(err, ATL_E_IO, NULL, "QEMU rejected %s: %s", command,
+                    reason[0] != '\0' ? reason : "no reason given");
+}
+
 enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *command,
                                 struct json_object *arguments, struct json_object **ret_value,
                                 struct atl_error *err)
@@ -147,15 +158,75 @@ enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *comm
                              ? exchange_with_daemon(worker->daemon, command, arguments, &answer, err)
                              : compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid,
                                                     command, arguments, &answer, err);
-    if (code != ATL_OK)
-        return code;
-    struct json_object *value = compute_json_member(answer, "return");
-    const char *reason = compute_json_text(compute_json_member(answer, "error"), "desc");
-    if (value == NULL)
-        return atl_fail(err, ATL_E_IO, NULL, "QEMU rejected %s: %s", command,
-                        reason[0] != '\0' ? reason : "no reason given");
-    *ret_value = json_object_get(value);
-    return ATL_OK;
+    if (code == ATL_OK)
+        code = check_answer(answer, command, err);
+    if (code == ATL_OK)
+        *ret_value = json_object_get(compute_json_member(answer, "return"));
+    return code;
+}
+
+/* The thread's part. It outlives the caller if QEMU never answers. */
+struct watched_command {
+    const struct compute_driver *driver;
+    void *hypervisor;
+    uint32_t vmid;
+    char *text;
+    char *answer;
+    enum atl_code code;
+    struct atl_error error;
+};
+
+static void *send_watched(void *user)
+{
+    struct watched_command *watched = user;
+    watched->code = watched->driver->qmp(watched->hypervisor, watched->vmid, watched->text, &watched->answer,
+                                         &watched->error);
+    return NULL;
+}
+
+/* Returns false if the thread still runs and QEMU has not touched a disk for `answer_within`. */
+static bool join_unless_stalled(pthread_t thread, uint32_t vmid)
+{
+    uint64_t io_bytes = 0;
+    for (atl_ns changed_at = atl_clock_monotonic(); atl_clock_monotonic() - changed_at < answer_within;) {
+        struct timespec until;
+        (void)clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec += 5;
+        if (pthread_timedjoin_np(thread, NULL, &until) == 0)
+            return true;
+        const uint64_t now_bytes = compute_guest_io_bytes(vmid);
+        if (now_bytes != io_bytes)
+            changed_at = atl_clock_monotonic();
+        io_bytes = now_bytes;
+    }
+    return false;
+}
+
+enum atl_code compute_qmp_run_watched(struct compute_vm_task *worker, const char *command,
+                                      struct json_object *arguments, struct atl_error *err)
+{
+    static struct watched_command watched; /* a worker sends no command after a stall */
+    const uint32_t vmid = worker->spec->vmid;
+    pthread_t thread;
+    atl_assert(!worker->is_stalled);
+    watched = (struct watched_command){.driver = worker->driver,
+                                       .hypervisor = worker->hypervisor,
+                                       .vmid = vmid,
+                                       .text = format_command(command, arguments)};
+    int failed = atl_thread_start(&thread, send_watched, &watched);
+    atl_assert(failed == 0); /* fatal, like running out of memory */
+    worker->is_stalled = !join_unless_stalled(thread, vmid);
+    if (worker->is_stalled)
+        return atl_fail(err, ATL_E_DEADLINE, NULL,
+                        "QEMU does not answer %s and has not touched its disks for %" PRId64
+                        " s; 'atoll vm stop %" PRIu32 "' ends it and unlocks the VM",
+                        command, answer_within / ATL_SECOND, vmid);
+    free(ATL_STEAL(watched.text));
+    ATL_FREE_AT_EXIT char *text = ATL_STEAL(watched.answer);
+    if (watched.code != ATL_OK)
+        return atl_fail(err, watched.code, NULL, "%s", watched.error.text);
+    COMPUTE_JSON_AT_EXIT struct json_object *answer = json_tokener_parse(text);
+    return check_answer(answer, command, err);
 }
 
 enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *command,

@@ -17,6 +17,12 @@ enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *comman
 ATL_MUST_CHECK enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *command,
                                                struct json_object *arguments, struct json_object **ret_value,
                                                struct atl_error *err);
+/*
+ * For a command that works on an image while the guest stands still. It may take any time, but fails with
+ * ATL_E_DEADLINE and sets worker->is_stalled if QEMU neither reads nor writes for two minutes.
+ */
+ATL_MUST_CHECK enum atl_code compute_qmp_run_watched(struct compute_vm_task *worker, const char *command,
+                                                     struct json_object *arguments, struct atl_error *err);
 /* Runs getfd or add-fd, which give the guest's QEMU a copy of the descriptor. */
 ATL_MUST_CHECK enum atl_code compute_qmp_pass_fd(struct compute_vm_task *worker, const char *command,
                                                  struct json_object *arguments, int fd,

@@ -84,6 +84,7 @@ struct command {
     const char *type; /* task type */
     uint32_t vmid;
     bool skiplock;
+    bool is_hung; /* passes the lock without the privilege for skiplock */
     bool has_timeout;
     int64_t timeout_s;
     bool force_stop;
@@ -106,7 +107,7 @@ static enum atl_code build_command_spec(struct compute_vm_module *qemu, struct a
         code = compute_vm_load_config(qemu, command->vmid, arena, &file, NULL, err);
     bool wakes = code == ATL_OK && compute_guest_lock_is(file.main->state->lock, "suspended") &&
                  compute_list_has("qmstart,qmresume", command->type);
-    if (code == ATL_OK && !command->skiplock && !wakes)
+    if (code == ATL_OK && !command->skiplock && !command->is_hung && !wakes)
         code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
     if (code != ATL_OK)
         return code;
@@ -157,8 +158,7 @@ static void run_command(struct compute_vm_module *qemu, struct atl_request *requ
     atl_assert(spec != NULL);
     if (command->overrule_shutdown)
         overrule_shutdown(qemu, request, command->vmid);
-    spec->has_skiplock = command->skiplock;
-    spec->skiplock = command->skiplock;
+    spec->has_skiplock = spec->skiplock = command->skiplock || command->is_hung;
     spec->has_timeout_s = command->has_timeout;
     spec->timeout_s = command->timeout_s;
     spec->has_force_stop = command->force_stop;
@@ -259,6 +259,15 @@ static void stop_leftover(struct compute_vm_module *qemu, struct atl_request *re
                        &spec->base);
 }
 
+/* A task that waits for such a QEMU keeps the lock, and only a stop frees it. */
+static bool is_hung(const struct compute_vm_module *qemu, uint32_t vmid)
+{
+    const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
+    const struct compute_guest_info *info = compute_guest_info_find(qemu->infos, vmid);
+    return vm != NULL && vm->sample.unresponsive && info != NULL && info->lock != NULL &&
+           compute_list_has("snapshot,snapshot-delete,disk,clone,backup,suspending", info->lock);
+}
+
 static void handle_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Qemu__V1__StopRequest *in = (const Atoll__Qemu__V1__StopRequest *)input;
@@ -271,6 +280,7 @@ static void handle_stop(struct atl_request *request, const ProtobufCMessage *inp
     run_command(
         user, request,
         &(const struct command){.type = "qmstop",
+                                .is_hung = is_hung(user, in->vmid),
                                 .keep_active = in->keepactive,
                                 .overrule_shutdown = in->has_overrule_shutdown && in->overrule_shutdown,
                                 .vmid = in->vmid,

@@ -46,7 +46,7 @@ enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_ta
 void compute_vm_task_done(struct compute_vm_task *worker)
 {
     compute_guest_release_lock(&worker->guest);
-    if (worker->hypervisor != NULL)
+    if (worker->hypervisor != NULL && !worker->is_stalled)
         worker->driver->close(worker->hypervisor);
     atl_arena_done(&worker->arena);
 }

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "guest/hook.h"
+#include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "task/wait.h"
 #include "tree/txn.h"
@@ -21,6 +23,23 @@ static void free_dropped(struct compute_vm_task *worker, const struct compute_up
     compute_guest_free_volumes(&worker->guest, plan->freed, plan->freed_count);
 }
 
+/* Takes the disks that this node lacks out of the pending changes, and returns them. */
+static Atoll__Qemu__V1__Config hold_back_disks(struct compute_vm_task *worker)
+{
+    Atoll__Qemu__V1__Config held = pb_qemu_config();
+    Atoll__Qemu__V1__Config *pending = worker->file.pending->config;
+    size_t count = 0;
+    const struct compute_setting *settings = compute_settings(pending, &worker->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (!compute_guest_lacks_volume(&worker->guest, settings[i].value) ||
+            compute_setting_set(&held, settings[i].name, settings[i].value, &worker->arena, NULL) != ATL_OK)
+            continue;
+        atl_task_warn(worker->task, "%s stays pending, because this node lacks its volume", settings[i].name);
+        compute_setting_clear(pending, settings[i].name);
+    }
+    return held;
+}
+
 /* Writes pending changes to the configuration before the guest starts. */
 static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_error *err)
 {
@@ -34,7 +53,9 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     if (!compute_pending_any(&worker->file))
         return ATL_OK;
     struct compute_update_plan plan = {0};
+    const Atoll__Qemu__V1__Config held = hold_back_disks(worker);
     compute_pending_apply(&worker->file, worker->spec->vmid, &plan);
+    *worker->file.pending->config = held;
     enum atl_code code = compute_vm_write_config(worker, err);
     if (code == ATL_OK) {
         atl_task_log(worker->task, "applied the pending changes");

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/cluster/v1/work.atl.h"
 #include "atoll/store/v1/directory.msg.h"
 #include "bus/directory.h"
 #include "cluster/daemons.h"

@@ -8,6 +8,7 @@
 #include "core/tree/options.h"
 #include "identity/identity.h"
 #include "pure/arena.h"
+#include "pure/replica_record.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
 #include "tree/rpc_files.h"
@@ -260,6 +261,53 @@ static enum atl_code update_guest_acl(struct config_service *config,
     return ATL_OK;
 }
 
+static bool writes_file(const Atoll__Store__V1__TxnRequest *message, const char *path)
+{
+    for (size_t i = 0; i < message->n_operation; i++)
+        if (strcmp(message->operation[i]->path, path) == 0)
+            return true;
+    return false;
+}
+
+/* Returns the record of the guest's replicas if the guest's new file changes it, otherwise NULL. */
+static const Atoll__Replication__V1__Record *follow_guest(const struct config_service *config,
+                                                          const struct config_op *put, uint32_t vmid,
+                                                          struct atl_arena *arena)
+{
+    size_t size = 0;
+    const char *bytes = config_text_ahead(config, atl_replica_path(vmid, arena), &size);
+    Atoll__Replication__V1__Record *record = size > 0 ? atl_replica_read(bytes, size, arena) : NULL;
+    if (record == NULL)
+        return NULL;
+    const char *old = config_text_ahead(config, put->path, &size);
+    const char *text = put->size > 0 ? (const char *)put->bytes : "";
+    bool has_other_disks = size > 0 && strcmp(atl_replica_disk_list(old, size, vmid, arena),
+                                              atl_replica_disk_list(text, put->size, vmid, arena)) != 0;
+    return atl_replica_follow_file(record, text, put->size, has_other_disks) ? record : NULL;
+}
+
+/* A failover must never take the replica of a deleted volume for a new one, so both files change together. */
+static enum atl_code update_replicas(const struct config_service *config,
+                                     const Atoll__Store__V1__TxnRequest *message, struct config_txn *txn,
+                                     struct config_op *ops, struct atl_arena *arena, struct atl_error *err)
+{
+    for (size_t i = 0; i < message->n_operation; i++) {
+        const struct config_guest_path guest = config_guest_path(ops[i].path);
+        if (ops[i].kind != CONFIG_PUT || guest.type == CONFIG_NO_GUEST)
+            continue;
+        struct config_op put = {.kind = CONFIG_PUT, .path = atl_replica_path(guest.vmid, arena)};
+        const Atoll__Replication__V1__Record *record = follow_guest(config, &ops[i], guest.vmid, arena);
+        if (record == NULL || writes_file(message, put.path))
+            continue;
+        if (txn->op_count == CONFIG_TXN_OPS_MAX)
+            return atl_fail(err, ATL_E_LIMIT, "operation",
+                            "the transaction changes the disks of too many replicated guests");
+        put.bytes = atl_replica_pack(record, arena, &put.size);
+        ops[txn->op_count++] = put;
+    }
+    return ATL_OK;
+}
+
 /* Guests under high availability change only while their node holds its lock. */
 static enum atl_code guard_guests(const struct config_service *config, struct config_txn *txn,
                                   struct atl_arena *arena, struct atl_error *err)
@@ -282,7 +330,7 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
                         "a transaction may have at most %d compares and %d operations",
                         CONFIG_TXN_COMPARES_MAX, CONFIG_TXN_OPS_MAX);
     struct config_compare *compares = atl_arena_array(arena, struct config_compare, message->n_compare + 1);
-    struct config_op *ops = atl_arena_array(arena, struct config_op, message->n_operation + 2);
+    struct config_op *ops = atl_arena_array(arena, struct config_op, 2 * message->n_operation + 2);
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < message->n_compare && code == ATL_OK; i++)
         code = parse_compare(service, message->compare[i], &compares[i], err);
@@ -294,7 +342,9 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
                                .op_count = message->n_operation};
     if (code == ATL_OK && strcmp(service, "compute-agent") == 0)
         code = guard_guests(config, txn, arena, err);
-    return code == ATL_OK ? update_guest_acl(config, message, txn, ops, arena, err) : code;
+    if (code == ATL_OK)
+        code = update_guest_acl(config, message, txn, ops, arena, err);
+    return code == ATL_OK ? update_replicas(config, message, txn, ops, arena, err) : code;
 }
 
 struct write_op { /* lives as long as the request */
@@ -304,17 +354,19 @@ struct write_op { /* lives as long as the request */
     struct config_retry retry;
 };
 
-/* Only the change that config-store added to user.cfg is retried. The caller handles its own conflicts. */
-static bool is_acl_conflict(const struct config_store_result *result, void *user)
+/* Only the changes that config-store has added are retried. The caller handles its own conflicts. */
+static bool is_added_conflict(const struct config_store_result *result, void *user)
 {
     const struct write_op *write_op = user;
-    if (result->code != ATL_E_CONFLICT || result->changed == NULL ||
-        strcmp(result->changed, CONFIG_USERS) != 0)
+    if (result->code != ATL_E_CONFLICT || result->changed == NULL)
         return false;
-    for (size_t i = 0; i < write_op->input->n_operation; i++)
-        if (strcmp(write_op->input->operation[i]->path, CONFIG_USERS) == 0)
+    for (size_t i = 0; i < write_op->input->n_compare; i++)
+        if (strcmp(result->changed, CONFIG_USERS) != 0 &&
+            strcmp(write_op->input->compare[i]->path, result->changed) == 0)
             return false;
-    return true;
+    bool is_record = strncmp(result->changed, ATL_REPLICA_RECORDS, strlen(ATL_REPLICA_RECORDS)) == 0;
+    return (is_record || strcmp(result->changed, CONFIG_USERS) == 0) &&
+           !writes_file(write_op->input, result->changed);
 }
 
 static void answer_txn(const struct config_store_result *result, void *user)
@@ -347,8 +399,8 @@ static bool attempt_txn(void *user)
         atl_request_fail(request, &error, NULL);
         return false;
     }
-    bool changes_acl = txn.op_count > write_op->input->n_operation;
-    if (changes_acl && queue != NULL && !write_op->retry.was_queued)
+    bool has_additions = txn.op_count > write_op->input->n_operation;
+    if (has_additions && queue != NULL && !write_op->retry.was_queued)
         config_retry_enqueue(&write_op->retry);
     else
         config_retry_submit(&write_op->retry, &txn);
@@ -364,7 +416,7 @@ void config_run_txn(struct config_service *config, struct atl_request *request,
                                             .request = request,
                                             .attempt = attempt_txn,
                                             .done = answer_txn,
-                                            .is_lost_race = is_acl_conflict,
+                                            .is_lost_race = is_added_conflict,
                                             .user = write_op};
     config_retry_run(&write_op->retry);
 }

@@ -47,6 +47,8 @@ struct lookup_op {
     const struct crm_storages *storages;
     struct atl_arena *arena;
     Atoll__Ha__V1__GuestView *guest;
+    const char *key; /* of the disk in question */
+    const char *value;
 };
 
 /* True if the key is one of the names followed by a number: "scsi0". */
@@ -98,6 +100,17 @@ static bool has_volume(const struct lookup_op *lookup_op, const char *node, cons
     return strcmp(node, lookup_op->guest->node) == 0 || atl_replica_serves(replicas, node, volume);
 }
 
+static char *describe_cause(const struct lookup_op *lookup_op, const char *list, const char *volume)
+{
+    const char *state = "is a path of the host without shared=1";
+    if (list != NULL)
+        state = "is on a storage that the other nodes do not have";
+    else if (volume[0] != '/')
+        state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
+                                         crm_list_has(lookup_op->value, "replicate=0"));
+    return atl_arena_format(lookup_op->arena, "%s (%s) %s", lookup_op->key, volume, state);
+}
+
 /* Keeps only the nodes in `list`; NULL keeps the nodes that have the local volume. */
 static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, const char *list,
                            const char *volume)
@@ -110,6 +123,8 @@ static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, con
             guest->disk_node[kept++] = guest->disk_node[i];
     if (kept < guest->n_disk_node)
         guest->disks_on = atl_arena_format(lookup_op->arena, "'%s'", storage);
+    if (kept < guest->n_disk_node && kept <= 1 && guest->disks_cause == NULL)
+        guest->disks_cause = describe_cause(lookup_op, list, volume);
     guest->n_disk_node = kept;
 }
 
@@ -161,7 +176,9 @@ void crm_disks_index(const struct crm_storages *storages, const char *config, co
         size_t key = strcspn(line, ":\n");
         if (key < length && is_disk_key(line, key)) {
             const char *value = atl_arena_strndup(arena, line + key + 1, length - key - 1);
-            index_disk(&lookup_op, value + strspn(value, " \t"));
+            lookup_op.key = atl_arena_strndup(arena, line, key);
+            lookup_op.value = value + strspn(value, " \t");
+            index_disk(&lookup_op, lookup_op.value);
         }
         line += length + (line[length] == '\n');
     }

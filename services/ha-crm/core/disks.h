@@ -24,7 +24,7 @@ struct crm_storages {
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena);
 
 /*
- * Fills in guest->disks_on and guest->disk_node; guest->node must be set. config is the guest's
+ * Fills in guest->disks_on, disks_cause and disk_node; guest->node must be set. config is the guest's
  * configuration, and nodes lists all nodes of the cluster.
  */
 void crm_disks_index(const struct crm_storages *storages, const char *config, const char *const *nodes,

@@ -57,12 +57,8 @@ static void recover_guest(struct crm_round *round, struct crm_guest *guest)
     crm_save_alternatives(guest, &choice);
     if (choice.node == CRM_NOWHERE) {
         crm_plan_node(round, guest, CRM_NOWHERE);
-        crm_set_state(
-            round, guest, CRM_RECOVERY, "%s is lost and the guest cannot be recovered: %s", from->name,
-            guest->view->disks_on == NULL
-                ? choice.why
-                : atl_arena_format(round->arena, "its disks are on %s, which other nodes cannot access",
-                                   guest->view->disks_on));
+        crm_set_state(round, guest, CRM_RECOVERY, "%s is lost and the guest cannot be recovered: %s",
+                      from->name, guest->view->disks_cause != NULL ? guest->view->disks_cause : choice.why);
         return;
     }
     const struct crm_node *to = &round->node[choice.node];

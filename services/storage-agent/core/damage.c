@@ -7,6 +7,7 @@
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/report.h"
 #include "pure/lines.h"
+#include "pure/replica_record.h"
 
 enum { COMMANDS_MAX = 3, UNCHECKED_MAX = 512, NAMED_MAX = 8 };
 
@@ -28,6 +29,7 @@ struct guest_info {
     const char *best;   /* the other node that has most of its disks, at least one */
     size_t best_count;
     bool ha_resource;
+    const Atoll__Replication__V1__Record *replicas; /* or NULL */
 };
 
 struct storage_damage {
@@ -35,6 +37,8 @@ struct storage_damage {
     const struct storage_uses *uses;
     struct use_info *use_infos;
     struct guest_info *guests;
+    const char **nodes;
+    size_t node_count;
     Atoll__Cluster__V1__GuestCheckReply reply;
 };
 
@@ -45,6 +49,8 @@ struct storage_damage *storage_damage_new(const struct storage_uses *uses, const
     struct storage_damage *damage = atl_arena_new(arena, struct storage_damage);
     damage->arena = arena;
     damage->uses = uses;
+    damage->nodes = atl_arena_copy(arena, nodes, node_count * sizeof *nodes);
+    damage->node_count = node_count;
     damage->use_infos = atl_arena_array(arena, struct use_info, uses->count + 1);
     damage->guests = atl_arena_array(arena, struct guest_info, uses->guest_count + 1);
     damage->reply = pb_cluster_guest_check_reply();
@@ -74,6 +80,12 @@ void storage_damage_read_ha(struct storage_damage *damage, const void *bytes, si
         for (size_t i = 0; i < damage->uses->guest_count; i++)
             damage->guests[i].ha_resource |= damage->uses->guests[i]->vmid == vmid;
     }
+}
+
+void storage_damage_read_replicas(struct storage_damage *damage, const struct storage_guest *guest,
+                                  const void *bytes, size_t size)
+{
+    damage->guests[guest->index].replicas = atl_replica_read(bytes, size, damage->arena);
 }
 
 /* --- queries and replies --- */
@@ -431,6 +443,67 @@ static void report_format(struct storage_damage *damage, const struct use_info *
     add_command(finding, atl_arena_format(arena, "rm %s", storage_shell_word(copy, arena)));
 }
 
+/* --- failover --- */
+
+static bool has_option(const struct storage_use *use, const char *option)
+{
+    const char *found = strstr(use->options, option);
+    return found != NULL && (found[strlen(option)] == '\0' || found[strlen(option)] == ',');
+}
+
+static bool can_open(const struct storage_damage *damage, const struct storage_use *use, const char *node)
+{
+    if (use->in_section || strncmp(use->key, "unused", strlen("unused")) == 0 ||
+        strcmp(use->key, "vmstate") == 0)
+        return true;
+    if (use->volid[0] == '/')
+        return has_option(use, ",shared=1");
+    if (use->storage != NULL && use->storage->shared)
+        return storage_is_on_node(use->storage, node);
+    return atl_replica_serves(damage->guests[use->guest->index].replicas, node, use->volid);
+}
+
+/* Returns the first disk that the best other node lacks, or NULL if a node has them all. */
+static const struct storage_use *find_obstacle(const struct storage_damage *damage,
+                                               const struct storage_guest *guest)
+{
+    const struct storage_use *uses = &damage->uses->items[guest->first_use];
+    const struct storage_use *obstacle = NULL;
+    for (size_t n = 0; n < damage->node_count; n++) {
+        size_t i = 0;
+        if (strcmp(damage->nodes[n], guest->node) == 0)
+            continue;
+        while (i < guest->use_count && can_open(damage, &uses[i], damage->nodes[n]))
+            i++;
+        if (i == guest->use_count)
+            return NULL;
+        if (obstacle == NULL || &uses[i] > obstacle)
+            obstacle = &uses[i];
+    }
+    return obstacle;
+}
+
+static void report_no_failover(struct storage_damage *damage, const struct storage_guest *guest)
+{
+    const struct storage_use *use = find_obstacle(damage, guest);
+    if (use == NULL)
+        return;
+    const char *state = "is a path of the host without shared=1";
+    if (use->storage != NULL && use->storage->shared)
+        state = "is on a storage that the other nodes do not have";
+    else if (use->volid[0] != '/')
+        state = atl_replica_why_unserved(damage->guests[guest->index].replicas, use->volid,
+                                         has_option(use, ",replicate=0"));
+    Atoll__Cluster__V1__GuestFinding *finding = add_finding(damage, guest, use, "no-failover");
+    finding->detail =
+        atl_arena_format(damage->arena, "The guest cannot fail over now: %s %s.", use->volid, state);
+    finding->remedy = atl_arena_strdup(
+        damage->arena,
+        use->cdrom && use->owner == 0
+            ? "Eject the medium, or put it on a shared storage."
+            : "Move the volume to a shared storage, or replicate it and check the job's state.");
+}
+
 /* Snapshots repeat the guest's drives. */
 static bool is_repeated(const struct storage_damage *damage, const struct storage_use *use)
 {
@@ -446,6 +519,8 @@ static void report_guest(struct storage_damage *damage, const struct storage_gue
 {
     if (damage->guests[guest->index].removed)
         report_removed(damage, guest);
+    else if (damage->guests[guest->index].ha_resource)
+        report_no_failover(damage, guest);
     for (size_t i = guest->first_use; i < guest->first_use + guest->use_count; i++) {
         const struct use_info *info = &damage->use_infos[i];
         if (info->use->in_section && is_repeated(damage, info->use))

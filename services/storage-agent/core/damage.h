@@ -20,6 +20,10 @@ struct storage_damage *storage_damage_new(const struct storage_uses *uses, const
 /* Notes which guests are HA resources, from the content of ha/resources.cfg. */
 void storage_damage_read_ha(struct storage_damage *damage, const void *bytes, size_t size);
 
+/* Notes a guest's replicas, from the content of their record. */
+void storage_damage_read_replicas(struct storage_damage *damage, const struct storage_guest *guest,
+                                  const void *bytes, size_t size);
+
 /* Builds the query for a node. Start the second round only after all replies of the first. */
 Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct storage_damage *damage,
                                                                enum storage_round round, const char *node);

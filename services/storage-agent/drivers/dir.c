@@ -366,6 +366,7 @@ const struct storage_driver storage_driver_dir = {
     .prepare = dir_prepare,
     .snapshot = dir_snapshot,
     .roll_back = dir_roll_back,
+    .find_snapshot = dir_find_snapshot,
     .delete_snapshot = dir_delete_snapshot,
     .adopt_snapshot = dir_adopt_snapshot,
     .make_base = dir_make_base,

@@ -97,6 +97,7 @@ int64_t dir_backup_time(const struct storage_volume *volume, int64_t fallback);
 /* dir_snapshot.c */
 enum atl_code dir_snapshot(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err);
 enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err);
+enum atl_code dir_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err);
 enum atl_code dir_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err);
 enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const struct storage_slot *slot,
                                  struct atl_error *err);

@@ -5,14 +5,19 @@
  *   FILE@replica.out         on the source: the staged data
  *   FILE@replica.GENERATION  on the target: received data that waits
  *   FILE@replica.at          marks FILE as a replica, and holds its generation
+ *
+ * After a failover, the old node has a FILE with writes that no replica has. The first run back renames it
+ * to vm-ID-kept-TIME-REST, and a run removes that volume after KEPT_DAYS.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "drivers/dir.h"
@@ -22,7 +27,7 @@
 #define INFIX       "@replica."
 #define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"
 
-enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20 };
+enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20, KEPT_DAYS = 7 };
 
 /* The image in descriptor 3, with the one in descriptor 4 as its base. */
 static const char onto_raw[] =
@@ -226,6 +231,54 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     return code == ATL_OK && fsync(to) < 0 ? dir_fail(err, "cannot write", name) : code;
 }
 
+/* Renames an original, with the copies that are its snapshots, before a replica takes its name. */
+static enum atl_code keep_original(int folder, const struct storage_volume *volume, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct side_name mark = side_name(volume, "at");
+    const char *prefix = atl_arena_format(&arena, "vm-%" PRIu32 "-", volume->vmid);
+    if (!file_exists(folder, volume->file) || file_exists(folder, mark.text) ||
+        strncmp(volume->file, prefix, strlen(prefix)) != 0 || strstr(volume->file, "-cloudinit") != NULL)
+        return ATL_OK;
+    const char *kept = atl_arena_format(&arena, "%skept-%jd-", prefix, (intmax_t)time(NULL));
+    const size_t length = strlen(volume->file);
+    DIR *stream = dir_stream(folder);
+    if (stream == NULL)
+        return dir_fail(err, "cannot read the folder of", volume->name);
+    enum atl_code code = ATL_OK;
+    for (const struct dirent *entry; code == ATL_OK && (entry = readdir(stream)) != NULL;) {
+        const char *name = entry->d_name;
+        if (strncmp(name, volume->file, length) != 0 || (name[length] != '\0' && name[length] != '@') ||
+            strstr(name, INFIX) != NULL)
+            continue;
+        if (renameat(folder, name, folder, atl_arena_format(&arena, "%s%s", kept, name + strlen(prefix))) < 0)
+            code = dir_fail(err, "cannot rename", name);
+    }
+    (void)closedir(stream);
+    return code;
+}
+
+static bool has_expired(const char *name, uint32_t vmid)
+{
+    char prefix[32];
+    const int length = snprintf(prefix, sizeof prefix, "vm-%" PRIu32 "-kept-", vmid);
+    if (strncmp(name, prefix, (size_t)length) != 0)
+        return false;
+    char *end = NULL;
+    const long long kept_at = strtoll(name + length, &end, 10);
+    return end - (name + length) == 10 && *end == '-' && time(NULL) - kept_at > KEPT_DAYS * 24LL * 3600;
+}
+
+static bool is_kept(const char *name, char *const *keep, size_t keep_count)
+{
+    for (size_t i = 0; i < keep_count; i++) {
+        const char *file = strrchr(keep[i], '/');
+        if (file != NULL && strncmp(name, file + 1, strlen(file + 1)) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* The waiting data goes last, so each earlier step can be repeated. */
 static enum atl_code apply_data(const struct storage_replica *replica, int folder, const atomic_bool *cancel,
                                 struct atl_error *err)
@@ -239,6 +292,8 @@ static enum atl_code apply_data(const struct storage_replica *replica, int folde
         code = write_blocks(replica, folder, volume->file, cancel, err);
     else if (volume->format != STORAGE_QCOW2)
         code = write_blocks(replica, folder, converted.text, cancel, err);
+    if (code == ATL_OK && replica->base == NULL)
+        code = keep_original(folder, volume, err);
     if (code == ATL_OK)
         code = write_mark(folder, replica, err);
     if (code == ATL_OK && replica->base == NULL && renameat(folder, whole, folder, volume->file) < 0)
@@ -417,6 +472,9 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
         struct storage_volume volume;
         if (find_dropped(names[i], &any, keep, keep_count, &volume))
             code = drop_volume(folder, &volume, err);
+        /* Only a run names volumes to keep. Otherwise the guest may be here and use the kept volume. */
+        else if (keep_count > 0 && has_expired(names[i], vmid) && !is_kept(names[i], keep, keep_count))
+            code = remove_file(folder, names[i], err);
     }
     if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
         (void)unlinkat(root, storage_volume_folder(storage, &any, &arena), AT_REMOVEDIR); /* if it is empty */

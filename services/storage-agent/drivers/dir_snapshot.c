@@ -93,6 +93,38 @@ static enum atl_code delete_internal(const struct storage_snapshot *snapshot, st
     return atl_fail(err, code, NULL, "%s", cause.text);
 }
 
+static uint64_t read_big_endian(const uint8_t *bytes, size_t size)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < size; i++)
+        value = value << 8 | bytes[i];
+    return value;
+}
+
+/* Reads the snapshot table itself, because qemu-img does not open an image that QEMU has locked. */
+static bool has_internal(int fd, const char *name)
+{
+    enum { COUNT_AT = 60, ENTRY_SIZE = 40, SNAPSHOTS_MAX = 65536 };
+    uint8_t bytes[ENTRY_SIZE];
+    char found[64];
+    if (pread(fd, bytes, 12, COUNT_AT) != 12)
+        return false;
+    const uint64_t count = read_big_endian(bytes, 4);
+    uint64_t at = read_big_endian(bytes + 4, 8);
+    for (uint64_t i = 0; i < count && i < SNAPSHOTS_MAX && at < INT64_MAX / 2; i++) {
+        if (pread(fd, bytes, ENTRY_SIZE, (off_t)at) != ENTRY_SIZE)
+            return false;
+        const size_t length = read_big_endian(bytes + 14, 2);
+        at +=
+            ENTRY_SIZE + read_big_endian(bytes + 36, 4) + read_big_endian(bytes + 12, 2); /* extra data, id */
+        if (length == strlen(name) && length <= sizeof found &&
+            pread(fd, found, length, (off_t)at) == (ssize_t)length && memcmp(found, name, length) == 0)
+            return true;
+        at = (at + length + 7) & ~UINT64_C(7);
+    }
+    return false;
+}
+
 static enum atl_code take_internal(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err)
 {
     enum atl_code code = dir_check_space(snapshot->storage, INTERNAL_SNAPSHOT_BYTES, err);
@@ -215,6 +247,18 @@ enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_
     snapshot->folder_copy->total_bytes = storage_folder_copy_measure(source);
     code = storage_folder_copy(snapshot->folder_copy, source, target, err);
     return code == ATL_OK ? sync_entry(target, snapshot->volume, err) : code;
+}
+
+enum atl_code dir_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
+{
+    const struct storage_volume *volume = snapshot->volume;
+    const bool is_internal = volume->format == STORAGE_QCOW2;
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    enum atl_code code = is_internal ? storage_driver_dir.open(snapshot->storage, volume, &fd, err)
+                                     : dir_open_snapshot(snapshot->storage, volume, snapshot->name, &fd, err);
+    if (code == ATL_E_ABSENT || (code == ATL_OK && is_internal && !has_internal(fd, snapshot->name)))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "the volume has no data of snapshot '%s'", snapshot->name);
+    return code;
 }
 
 enum atl_code dir_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)

@@ -144,6 +144,8 @@ struct storage_driver {
     /* volume.proto describes these three. With `draft`, snapshot() may only check the free space. */
     enum atl_code (*snapshot)(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err);
     enum atl_code (*roll_back)(const struct storage_snapshot *snapshot, struct atl_error *err);
+    /* Also works while a guest has the volume open. Errors: ATL_E_ABSENT. */
+    enum atl_code (*find_snapshot)(const struct storage_snapshot *snapshot, struct atl_error *err);
     enum atl_code (*delete_snapshot)(const struct storage_snapshot *snapshot, struct atl_error *err);
     /* Turns a filled slot from reserve() into the snapshot. Call discard() afterwards. NULL: not supported.
      */

@@ -73,9 +73,17 @@ static const char *unused_key(const struct compute_snapshots *file, unsigned int
 struct atl_section compute_snapshots_copy_settings(const struct compute_snapshots *file,
                                                    const struct atl_section *section)
 {
-    static const char *const dropped[] = {
-        "description", "lock",           "parent",     "snaptime",       "snapstate",
-        "vmstate",     "runningmachine", "runningcpu", "vmstate-digest", "running-nets-host-mtu"};
+    static const char *const dropped[] = {"description",
+                                          "lock",
+                                          "journal",
+                                          "parent",
+                                          "snaptime",
+                                          "snapstate",
+                                          "vmstate",
+                                          "runningmachine",
+                                          "runningcpu",
+                                          "vmstate-digest",
+                                          "running-nets-host-mtu"};
     struct atl_section copy = {.name = "", .unknown_count = section->unknown_count};
     size_t size = protobuf_c_message_get_packed_size(section->message);
     uint8_t *bytes = atl_arena_alloc(file->arena, size + 1);
@@ -148,7 +156,7 @@ void compute_snapshots_remove(const struct compute_snapshots *file, const char *
 
 void compute_snapshots_roll_back(const struct compute_snapshots *file, const char *name)
 {
-    static const char *const kept[] = {"description", "lock", "protection", "snapshot-schedule"};
+    static const char *const kept[] = {"description", "lock", "journal", "protection", "snapshot-schedule"};
     const struct atl_section *snapshot = compute_snapshots_find(file, name);
     atl_assert(snapshot != NULL);
     struct atl_section *current = *file->sections;

@@ -32,7 +32,8 @@ struct compute_replica_disk {
     const char *format;
     uint64_t size_bytes;
     uint64_t used_bytes;
-    char *stamp;                                      /* NULL while the guest may write the volume */
+    int held_fd; /* tells the file from a later one with its name; 0: none */
+    char *stamp; /* NULL while the guest may write the volume */
     const Atoll__Replication__V1__ReplicaDisk *known; /* what the target has, or NULL */
     /* reported by QEMU */
     const char *node;

@@ -85,6 +85,8 @@ void compute_file_write(const struct compute_file *file, struct atl_buf *out)
     struct atl_section *sections = atl_arena_array(file->arena, struct atl_section, file->count + 1);
     const struct atl_section pending = build_pending_section(file);
     size_t count = 0;
+    if (file->main->state->lock == NULL)
+        file->main->journal = NULL;
     sections[count++] = file->sections[0];
     if (pending.message != NULL)
         sections[count++] = pending;

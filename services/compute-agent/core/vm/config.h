@@ -25,7 +25,7 @@ ATL_MUST_CHECK enum atl_code compute_file_read(const char *text, size_t size, st
                                                struct compute_file *ret_file, struct atl_error *err);
 /* An empty file. */
 void compute_file_new(struct atl_arena *arena, struct compute_file *ret_file);
-/* Writes the file. Omits an empty [PENDING] section. */
+/* Writes the file. Omits an empty [PENDING] section, and drops the journal of an unlocked guest. */
 void compute_file_write(const struct compute_file *file, struct atl_buf *out);
 
 /* One parameter of a configuration. */

@@ -132,12 +132,16 @@ static const char *disk_cache(const Atoll__Qemu__V1__Drive *drive, const struct 
     return cache;
 }
 
-static const char *disk_io(const Atoll__Qemu__V1__Drive *drive, const char *cache)
+/* With io_uring, QEMU can hang for good while it writes the snapshot table of an image file. */
+static const char *disk_io(const Atoll__Qemu__V1__Drive *drive, const struct compute_volume *volume,
+                           const char *cache)
 {
     bool direct = strcmp(cache, "none") == 0 || strcmp(cache, "directsync") == 0;
     if (drive->aio != NULL && strcmp(drive->aio, "native") == 0 && !direct)
         return "threads"; /* QEMU refuses native without O_DIRECT */
-    return drive->aio != NULL ? drive->aio : "io_uring";
+    if (drive->aio != NULL)
+        return drive->aio;
+    return volume != NULL && volume->block ? "io_uring" : "threads";
 }
 
 static const char *disk_zeroes(const Atoll__Qemu__V1__Drive *drive)
@@ -166,7 +170,7 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     compute_xml_attr(xml, "cache", cache);
     compute_xml_attr(xml, "error_policy", werror);
     compute_xml_attr(xml, "rerror_policy", drive->rerror);
-    compute_xml_attr(xml, "io", disk_io(drive, cache));
+    compute_xml_attr(xml, "io", disk_io(drive, volume, cache));
     compute_xml_attr(xml, "discard",
                      drive->discard != NULL && strcmp(drive->discard, "on") == 0 ? "unmap" : "ignore");
     compute_xml_attr(xml, "detect_zeroes", disk_zeroes(drive));
