@@ -6,6 +6,9 @@ if(CMAKE_INSTALL_PREFIX_INITIALIZED_TO_DEFAULT)
 endif()
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME node) # the default package; see deploy/CMakeLists.txt
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/tools/cmake)
+if(NOT CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
+  message(FATAL_ERROR "Atoll runs only on amd64, not on ${CMAKE_SYSTEM_PROCESSOR}")
+endif()
 include(CTest)
 include(Atoll)
 

@@ -79,7 +79,7 @@ static const struct sample samples[] = {
     {"pve-qm-bootdev", {"net0", "scsi12", "hostpci0"}, {"net", "efidisk0", "scsi0;net0"}},
     {"pve-qm-bootdev-list", {"scsi0;net0"}, {"scsi0;x"}},
     {"pve-qm-bootdisk", {"ide0", "virtio15"}, {"net0", "ide"}},
-    {"pve-lxc-mp-string", {"/srv", "/a/b.c"}, {"srv", "/a/../b", "/a/./b", "/a/..", "/a,b"}},
+    {"pve-lxc-mp-string", {"/srv", "/a/b.c", "srv"}, {"../srv", "/a/../b", "/a/./b", "/a/..", "/a,b"}},
     {"pve-lxc-dev-string", {"/dev/ttyUSB0", "/dev/dri/card0"}, {"/etc/x", "/dev/../etc", "/dev/"}},
     {"pve-phys-bits", {"host", "8", "64", "40"}, {"7", "65", "", "hos"}},
     {"pve-task-status-type-list", {"ok,error", "warning"}, {"bad"}},

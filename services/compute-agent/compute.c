@@ -44,8 +44,9 @@ static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown", "qmpause"
 
 /* Tasks that move data take long, and all types that no lane names count as such. */
 enum { DATA_TASKS_MAX = 64 };
-static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset",   "qmpause",  "qmresume",
-                                          "qmconfig", "vzstop",    "vzsuspend", "vzresume", NULL};
+static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset", "qmpause",
+                                          "qmresume", "qmconfig",  "vzstop",  "vzsuspend",
+                                          "vzresume", "vzhotplug", NULL};
 static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
 /* These wait for the guest's operating system. */
 static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};

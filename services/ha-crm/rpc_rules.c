@@ -43,6 +43,12 @@ static enum atl_code read_checked_rules(const struct crm *crm, const struct crm_
     return ATL_OK;
 }
 
+static void number_rules(Atoll__Ha__V1__Rule **rules, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        pb_ha_rule_set_order(rules[i], (uint32_t)i + 1);
+}
+
 static Atoll__Ha__V1__Rule *find_rule(Atoll__Ha__V1__Rule **rules, size_t count, const char *name)
 {
     for (size_t i = 0; i < count; i++)
@@ -72,6 +78,7 @@ void crm_rpc_rules(struct atl_request *request, const ProtobufCMessage *input, v
         fail_request(request, &err);
         return;
     }
+    number_rules(rules, count);
     Atoll__Ha__V1__ListRulesReply reply = pb_ha_list_rules_reply();
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__Rule *, count + 1);
     for (size_t i = 0; i < count; i++)
@@ -93,9 +100,10 @@ void crm_rpc_rule(struct atl_request *request, const ProtobufCMessage *input, vo
     enum atl_code code = crm_read(user, CRM_RULES, arena, &config, &err);
     if (code == ATL_OK)
         code = read_checked_rules(user, &config, arena, &rules, &count, &err);
+    number_rules(rules, count);
     Atoll__Ha__V1__Rule *rule = code == ATL_OK ? find_rule(rules, count, params->rule) : NULL;
     if (code == ATL_OK && rule == NULL)
-        code = atl_fail(&err, ATL_E_ABSENT, "rule", "no such rule '%s'", params->rule);
+        code = atl_fail(&err, ATL_E_ABSENT, "rule", "no such ha rule '%s'", params->rule);
     if (code != ATL_OK)
         fail_request(request, &err);
     else

@@ -114,15 +114,15 @@ static void release_volumes(struct compute_ct_module *module, uint32_t vmid)
             compute_guest_release_volume(module->compute, volumes[i]);
 }
 
-/* Runs the hook script of a container that has powered itself off. */
-static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid)
+/* Runs the hook script of a container that has powered itself off, and starts one that wants to reboot. */
+static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid, bool reboots)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_ct_doc doc;
     struct atl_error error = {0};
     size_t count = 0;
     if (compute_ct_load_doc(module, vmid, &arena, &doc, NULL) != ATL_OK ||
-        doc.now->config->hookscript == NULL || compute_ct_doc_lock(&doc) != NULL)
+        (!reboots && (doc.now->config->hookscript == NULL || compute_ct_doc_lock(&doc) != NULL)))
         return;
     const struct atl_task_info *tasks = compute_guest_active_tasks(module->compute, vmid, &arena, &count);
     for (size_t i = 0; i < count; i++)
@@ -131,8 +131,9 @@ static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid)
     const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, vmid, &arena);
     spec->hookscript = doc.now->config->hookscript;
+    pb_lxc_task_spec_set_restart(spec, reboots);
     if (compute_task_begin_internal(module->compute, "vzstopped", id, &spec->base, NULL, &error) != ATL_OK)
-        atl_log(ATL_WARNING, "clean-up-failed", "cannot run the hook script of container %s: %s", id,
+        atl_log(ATL_WARNING, "clean-up-failed", "cannot follow up the stop of container %s: %s", id,
                 error.text);
 }
 
@@ -144,7 +145,7 @@ static void mark_stopped(struct compute_ct_guest *guest)
     remove_guest(guest);
     log_guest("guest-stopped", vmid, "stopped");
     if (module->compute->tasks != NULL && !stopped_by_task)
-        follow_up_stop(module, vmid);
+        follow_up_stop(module, vmid, compute_ct_wants_start(&module->host, vmid));
     if (module->compute->tasks != NULL)
         release_volumes(module, vmid);
     publish_state(module, vmid);
@@ -433,6 +434,8 @@ static void sweep_file(const char *path, const struct atl_file *file, void *user
         return;
     compute_ct_hooks.sweep_move(module, vmid);
     compute_ct_volumes_sweep(module, vmid);
+    if (compute_ct_find_guest(module, vmid) == NULL && compute_ct_wants_start(&module->host, vmid))
+        follow_up_stop(module, vmid, true);
 }
 
 static void on_locked_arrival(uint32_t vmid, void *user)

@@ -60,6 +60,10 @@ double compute_ct_cpu_count(const struct compute_ct_module *module,
 /* "running" or "stopped" as clients know it; a frozen container runs. */
 const char *compute_ct_state_text(const struct compute_ct_module *module, uint32_t vmid);
 
+/* Starts the task that applies pending changes, and answers when it ends. Its failure is only a warning. */
+void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_request *request,
+                                  uint32_t vmid);
+
 /* The methods. */
 void compute_ct_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_get_config(struct atl_request *request, const ProtobufCMessage *input, void *user);

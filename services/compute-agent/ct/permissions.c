@@ -26,7 +26,8 @@ static enum atl_code check_volume(const char *field, const char *volume, struct 
     if (kind == COMPUTE_CT_VOLUME_BAD)
         return atl_fail(err, ATL_E_INVALID, field, "'%s' is not a volume: give STORAGE:SIZE or a volume id",
                         volume);
-    if (kind == COMPUTE_CT_HOST_PATH && !compute_ct_path_is_clean(volume))
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (kind == COMPUTE_CT_HOST_PATH && !compute_ct_path_is_clean(compute_ct_path_tidy(volume, &arena)))
         return atl_fail(err, ATL_E_INVALID, field, "'%s' is not a plain absolute path", volume);
     return ATL_OK;
 }
@@ -49,6 +50,12 @@ enum atl_code compute_ct_check_bridges(const Atoll__Lxc__V1__Config *config, str
         if (net == NULL || net->bridge == NULL || (net->has_link_down && net->link_down))
             continue;
         (void)snprintf(field, sizeof field, "net%" PRIu32, config->net[i]->index);
+        if (net->has_tag || net->trunks != NULL)
+            return atl_fail(
+                err, ATL_E_UNIMPLEMENTED, field,
+                "%s: VLAN tags are not implemented, and the interface must not join '%s' untagged; "
+                "set it again with a vnet of that VLAN",
+                field, net->bridge);
         (void)snprintf(path, sizeof path, "/sys/class/net/%.15s", net->bridge);
         if (strlen(net->bridge) > 15 || net->bridge[0] == '.' || strchr(net->bridge, '/') != NULL ||
             access(path, F_OK) != 0)

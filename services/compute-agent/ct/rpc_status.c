@@ -219,6 +219,10 @@ void compute_ct_rpc_get_config(struct atl_request *request, const ProtobufCMessa
     } else {
         reply.config = in->has_current && in->current ? file->config : compute_ct_doc_desired(&doc);
     }
+    const char *notes = reply.config->description;
+    if (notes != NULL && notes[0] != '\0' &&
+        notes[strlen(notes) - 1] != '\n') /* clients expect whole lines */
+        reply.config->description = atl_arena_format(arena, "%s\n", notes);
     reply.state = file->state;
     reply.digest = doc.digest;
     reply.lxc = raw_json(&doc, arena);

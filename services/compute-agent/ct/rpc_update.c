@@ -8,6 +8,7 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "core/ct/hotplug.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
@@ -32,6 +33,7 @@ struct update_op { /* lives in the request's arena */
     char *created[VOLUMES_MAX];
     size_t created_count;
     size_t pending_frees; /* removals that the answer waits for */
+    bool plugs;           /* the running container can take a pending change */
     struct compute_ct_change change;
     struct compute_ct_doc doc;
     struct compute_ct_doc before; /* without the change */
@@ -45,6 +47,8 @@ static void answer_when_done(struct update_op *update_op)
         return;
     if (update_op->error.code != ATL_OK)
         atl_request_fail(update_op->request, &update_op->error, NULL);
+    else if (update_op->plugs)
+        compute_ct_hotplug_and_reply(update_op->module, update_op->request, update_op->in->vmid);
     else
         atl_request_reply(update_op->request, &reply.base);
 }
@@ -147,8 +151,15 @@ static void on_committed(const struct atl_txn_result *result, void *user)
     if (update_op->in->config != NULL) {
         Atoll__Lxc__V1__Config set = *update_op->in->config;
         set.ostype = compute_ct_doc_desired(&update_op->doc)->ostype;
+        set.unprivileged = update_op->doc.now->config->unprivileged;
         compute_ct_warn(update_op->request, &set);
         warn_local_mounts(update_op);
+    }
+    const struct compute_ct_doc *doc = &update_op->doc;
+    if (module->driver->hotplug != NULL && compute_ct_find_guest(module, update_op->in->vmid) != NULL) {
+        if (update_op->change.limits || doc->pending != NULL || doc->pending_delete != NULL)
+            compute_ct_note_change(&module->host, update_op->in->vmid);
+        update_op->plugs = compute_ct_doc_lock(doc) == NULL && compute_ct_plan_hotplug(doc)->name != NULL;
     }
     update_op->error.code = apply_live_limits(update_op);
     answer_when_done(update_op);

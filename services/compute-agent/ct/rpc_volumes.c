@@ -45,6 +45,7 @@ enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *modu
 struct compute_ct_wait {
     struct compute_ct_wait *next;
     struct atl_request *request;
+    bool only_warns; /* the request has succeeded even if the task fails */
     char upid[ATL_UPID_MAX];
 };
 
@@ -61,6 +62,24 @@ static void run_template_task(struct compute_ct_module *module, struct atl_reque
         module->waits = ATL_STEAL(wait);
     else
         atl_request_fail(request, &error, NULL);
+}
+
+void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_request *request,
+                                  uint32_t vmid)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_error error = {0};
+    ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
+    *wait = (struct compute_ct_wait){.next = module->waits, .request = request, .only_warns = true};
+    if (compute_task_begin(module->compute, request, "vzhotplug", atl_arena_format(arena, "%" PRIu32, vmid),
+                           &compute_ct_task_spec_new(module, vmid, arena)->base, wait->upid,
+                           &error) == ATL_OK) {
+        module->waits = ATL_STEAL(wait);
+        return;
+    }
+    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    atl_request_warn(request, "the change stays pending: %s", error.text);
+    atl_request_reply(request, &reply.base);
 }
 
 static void rpc_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -88,7 +107,9 @@ static void answer_waiting_request(struct compute_ct_module *module, const struc
         return;
     *link = wait->next;
     struct atl_error error = {0};
-    if (compute_task_succeeded(info)) {
+    if (wait->only_warns && !compute_task_succeeded(info))
+        atl_request_warn(wait->request, "%s", info->exit);
+    if (wait->only_warns || compute_task_succeeded(info)) {
         const Atoll__Task__V1__Nothing reply = pb_task_nothing();
         atl_request_reply(wait->request, &reply.base);
         return;

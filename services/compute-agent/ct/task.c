@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "compute.h"
 #include "core/ct/effect.h"
+#include "ct/ct.h"
 #include "ct/hooks.h"
 #include "guest/hook.h"
 #include "guest/task_volumes.h"
@@ -226,6 +227,8 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     struct compute_ct_plan plan;
     compute_ct_task_host_info(worker, config, &host_info);
     enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err);
+    if (code == ATL_OK && worker->driver->start_program != NULL)
+        code = compute_ct_check_bridges(config, err);
     if (code != ATL_OK)
         return code;
     Atoll__Lxc__V1__StartSpec spec = pb_lxc_start_spec();

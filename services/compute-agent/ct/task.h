@@ -89,7 +89,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 16 };
+enum { COMPUTE_CT_TASKS = 17 };
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
@@ -104,7 +104,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_fill_from_template(struct compute_ct_tas
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
-/* In task_create.c, task_remove.c and task_resize.c. */
+/* In task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
+atl_task_fn compute_ct_task_hotplug;
 enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err);
 enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec, size_t size,

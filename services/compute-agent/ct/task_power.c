@@ -63,7 +63,12 @@ static enum atl_code task_stopped(struct atl_task *task, const uint8_t *spec, si
     enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
     if (code != ATL_OK || compute_ct_task_is_running(&worker, worker.vmid))
         return code;
-    return compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err);
+    code = compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err);
+    if (code != ATL_OK || !worker.spec->restart)
+        return code;
+    atl_task_log(task, "the container reboots with its changed settings");
+    code = compute_ct_read_config(&worker, err);
+    return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;
 }
 
 static bool is_task_stopped(void *user)
@@ -174,5 +179,6 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzrollback", compute_ct_task_roll_back},
     {"vztemplate", compute_ct_task_template},
     {"move_volume", compute_ct_task_move_volume},
+    {"vzhotplug", compute_ct_task_hotplug},
     {"vzrepair", compute_ct_task_repair},
 };

@@ -108,6 +108,8 @@ static enum atl_code move_disk(struct compute_vm_task *worker, struct atl_error 
     request.storage = worker->spec->storage;
     request.vmid = worker->spec->vmid;
     request.format = worker->spec->operation->format;
+    if (disk->role == COMPUTE_DISK_FIRMWARE) /* libvirt and swtpm read only raw files */
+        pb_storage_copy_volume_request_set_format(&request, "raw");
     pb_storage_copy_volume_request_set_purpose(&request, "images");
     pb_storage_copy_volume_request_set_bwlimit_kib_s(&request, worker->spec->operation->limit_kib_s);
     enum atl_code code = is_in_use(worker, disk)

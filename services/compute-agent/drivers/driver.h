@@ -20,6 +20,8 @@ struct compute_driver_options {
 /* COMPUTE_DETACH_ALIAS takes the alias of the device instead of its XML. */
 enum compute_device_action { COMPUTE_ATTACH, COMPUTE_DETACH, COMPUTE_DETACH_ALIAS, COMPUTE_CHANGE };
 
+struct compute_disk_limit;
+
 struct compute_mirror {
     const char *target; /* as compute_disk_target() names the disk */
     const char *path;   /* of an existing volume with the size of the disk */
@@ -82,6 +84,10 @@ struct compute_driver {
                             struct atl_error *err);
     enum atl_code (*device)(void *self, uint32_t vmid, enum compute_device_action action, const char *xml,
                             struct atl_error *err);
+    /* These two are NULL if the driver has no domains. limits has COMPUTE_DISK_LIMITS entries. */
+    enum atl_code (*add_iothread)(void *self, uint32_t vmid, uint32_t id, struct atl_error *err);
+    enum atl_code (*disk_limits)(void *self, uint32_t vmid, const char *target,
+                                 const struct compute_disk_limit *limits, struct atl_error *err);
     /* Plugs or unplugs processors, and waits up to 5 s for the guest to release them. */
     enum atl_code (*set_vcpus)(void *self, uint32_t vmid, uint32_t count, struct atl_error *err);
     /* limit_percent: percent of one CPU, 0 for no limit. units: 0 keeps the current value. */

@@ -278,6 +278,13 @@ static bool has_virtiofsd(void)
 enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl_error *err, const char *what)
 {
     struct libvirt *libvirt = self;
+    const char *message = virGetLastErrorMessage();
+    const char *twin = strstr(message, "domain 'atoll-");
+    if (twin != NULL && strstr(twin, "with uuid") != NULL)
+        return atl_fail(
+            err, ATL_E_STATE, "smbios1",
+            "%s: VM %lu runs on this node with the same uuid in smbios1; give one of the two VMs another",
+            what, strtoul(twin + strlen("domain 'atoll-"), NULL, 10));
     enum atl_code code = libvirt_fail(err, what); /* the next call resets libvirt's error */
     ATL_FREE_AT_EXIT char *capabilities =
         virConnectGetDomainCapabilities(libvirt->connection, NULL, NULL, NULL, "qemu", 0);
@@ -480,6 +487,35 @@ static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_devi
     return result < 0 ? libvirt_fail(err, "hotplug problem") : ATL_OK;
 }
 
+static enum atl_code libvirt_add_iothread(void *self, uint32_t vmid, uint32_t id, struct atl_error *err)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
+    enum atl_code code = find_domain(self, vmid, &domain, err);
+    if (code != ATL_OK)
+        return code;
+    return virDomainAddIOThread(domain, id, VIR_DOMAIN_AFFECT_LIVE) < 0 ? libvirt_fail(err, "I/O thread")
+                                                                        : ATL_OK;
+}
+
+static enum atl_code libvirt_disk_limits(void *self, uint32_t vmid, const char *target,
+                                         const struct compute_disk_limit *limits, struct atl_error *err)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
+    virTypedParameterPtr params = NULL;
+    int count = 0;
+    int capacity = 0;
+    int result = 0;
+    enum atl_code code = find_domain(self, vmid, &domain, err);
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; result == 0 && i < COMPUTE_DISK_LIMITS; i++) /* libvirt keeps what the list omits */
+        result = virTypedParamsAddULLong(&params, &count, &capacity, limits[i].name, limits[i].value);
+    if (result == 0)
+        result = virDomainSetBlockIoTune(domain, target, params, count, VIR_DOMAIN_AFFECT_LIVE);
+    virTypedParamsFree(params, count);
+    return result < 0 ? libvirt_fail(err, "disk limits") : ATL_OK;
+}
+
 static enum atl_code libvirt_cpu_limits(void *self, uint32_t vmid, uint64_t limit_percent, uint64_t units,
                                         struct atl_error *err)
 {
@@ -653,6 +689,8 @@ const struct compute_driver compute_libvirt_driver = {
     .qmp = libvirt_qmp,
     .resize = libvirt_resize,
     .device = libvirt_device,
+    .add_iothread = libvirt_add_iothread,
+    .disk_limits = libvirt_disk_limits,
     .set_vcpus = libvirt_set_vcpus,
     .cpu_limits = libvirt_cpu_limits,
     .sample = libvirt_sample,

@@ -178,6 +178,44 @@ enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t
     return code;
 }
 
+enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                      const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf errors = {0};
+    struct compute_ct_run run;
+    if (!compute_ct_running(host, vmid, &run))
+        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", vmid);
+    Atoll__Lxc__V1__HotplugSpec filled = *spec;
+    filled.folder = compute_ct_folder(host, vmid, &arena);
+    filled.init = run.init;
+    filled.monitor = run.monitor;
+    uint8_t *packed = atl_arena_alloc(&arena, atoll__lxc__v1__hotplug_spec__get_packed_size(&filled));
+    const char *path = atl_arena_format(&arena, "%s/order", filled.folder);
+    const char *const argv[] = {atl_arena_format(&arena, "%s/atoll-lxc-start", host->helper_dir), "--hotplug",
+                                path, NULL};
+    const struct atl_process_options options = {
+        .argv = argv, .capture = 65536, .timeout = START_LIMIT_S * ATL_SECOND};
+    enum atl_code code = write_new(path, packed, atoll__lxc__v1__hotplug_spec__pack(&filled, packed), err);
+    if (code == ATL_OK)
+        code = atl_process_run(&options, NULL, &errors, err);
+    (void)unlink(path); /* may not exist */
+    const char *reason = code == ATL_E_STATE ? last_error_line(&errors) : NULL;
+    return reason != NULL ? atl_fail(err, code, NULL, "%s", reason) : code;
+}
+
+void compute_ct_note_change(const struct compute_ct_host *host, uint32_t vmid)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/%" PRIu32 "/" COMPUTE_CT_CHANGED, host->run_dir, vmid);
+    (void)write_new(path, "", 0, NULL); /* without it, the next start applies the change */
+}
+
+bool compute_ct_wants_start(const struct compute_ct_host *host, uint32_t vmid)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/%" PRIu32 "/" COMPUTE_CT_REBOOTS, host->run_dir, vmid);
+    return unlink(path) == 0;
+}
+
 enum atl_code compute_ct_unpack_wait(const struct compute_ct_host *host, uint32_t vmid,
                                      Atoll__Lxc__V1__UnpackSpec *spec, struct atl_buf *report,
                                      struct atl_error *err)

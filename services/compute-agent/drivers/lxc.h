@@ -83,6 +83,20 @@ ATL_MUST_CHECK enum atl_code compute_ct_unpack_wait(const struct compute_ct_host
                                                     Atoll__Lxc__V1__UnpackSpec *spec, struct atl_buf *report,
                                                     struct atl_error *err);
 
+/* Runs atoll-lxc-start for one change of a running container. Fills in the spec's folder and processes. */
+ATL_MUST_CHECK enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                                     const Atoll__Lxc__V1__HotplugSpec *spec,
+                                                     struct atl_error *err);
+
+/*
+ * liblxc reboots a container with the settings of its start. After compute_ct_note_change(), a reboot from
+ * inside therefore ends as a stop, and compute_ct_wants_start() returns true once.
+ */
+#define COMPUTE_CT_CHANGED "changed"
+#define COMPUTE_CT_REBOOTS "reboots"
+void compute_ct_note_change(const struct compute_ct_host *host, uint32_t vmid);
+bool compute_ct_wants_start(const struct compute_ct_host *host, uint32_t vmid);
+
 /* Finds the container's processes, or returns false if it is not running. Removes a stale `run` file. */
 bool compute_ct_running(const struct compute_ct_host *host, uint32_t vmid, struct compute_ct_run *ret_run);
 

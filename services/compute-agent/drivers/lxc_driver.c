@@ -54,6 +54,7 @@ const struct compute_ct_driver compute_ct_real_driver = {
     .grow = compute_ct_grow_wait,
     .grow_check = compute_ct_grow_check_wait,
     .grow_undo = compute_ct_grow_undo_wait,
+    .hotplug = compute_ct_hotplug_wait,
     .quiesce = compute_ct_quiesce_wait,
     .frozen_wait = compute_ct_frozen_wait,
     .clean = compute_ct_clean,

@@ -39,7 +39,9 @@ struct compute_ct_driver {
     /* Both are NULL if the driver touches no file system. */
     enum atl_code (*grow_check)(const char *path, uint64_t growth, bool running, struct atl_error *err);
     enum atl_code (*grow_undo)(const char *path, uint64_t old_bytes, struct atl_error *err);
-    /* Both are NULL if the driver runs no processes. */
+    /* These three are NULL if the driver runs no processes. */
+    enum atl_code (*hotplug)(const struct compute_ct_host *host, uint32_t vmid,
+                             const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err);
     enum atl_code (*quiesce)(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
                              enum compute_ct_quiesce step, struct atl_error *err);
     enum atl_code (*frozen_wait)(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err);

@@ -230,6 +230,8 @@ static enum atl_code start_memory(struct compute_move_source *source, struct atl
         code = compute_move_map_bitmaps(worker, source->prepare, err);
     if (code == ATL_OK)
         code = compute_qmp_set_capability(worker, "dirty-bitmaps", source->ready->takes_bitmaps, err);
+    if (code == ATL_OK) /* QEMU slows a guest down that changes its memory faster than the link carries it */
+        code = compute_qmp_set_capability(worker, "auto-converge", true, err);
     if (code == ATL_OK)
         code = set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err);
     if (code == ATL_OK)

@@ -1,7 +1,7 @@
 /*
  * Tests whether KVM can run guests. On some machines /dev/kvm exists and the ioctls work, but no guest boots.
- * The probe therefore boots a sector (core/vm/probe.h) in QEMU with KVM, with a deadline. The result is
- * cached for this kernel and processor.
+ * The probe therefore boots a sector (core/vm/probe.h) in QEMU with KVM, with a deadline. A success is cached
+ * for this kernel and processor. A failure may come from a busy boot, so the probe runs again later.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,9 +18,13 @@
 #include "io/process.h"
 #include "vm/vm.h"
 
+enum { RETRIES = 3, RETRY_S = 300 };
+
 struct compute_vm_accel {
     struct compute_vm_module *qemu;
     struct atl_process *process;
+    struct atl_timer *retry;
+    unsigned int failures;
     char path[4096];  /* cached result */
     char image[4096]; /* boot image */
     char identity[512];
@@ -59,6 +63,22 @@ static void set_accelerator(struct compute_vm_accel *probe, const char *accel, c
         atl_log(ATL_NOTICE, "accelerator", "virtual machines run with %s (%s)", accel, why);
 }
 
+static void start_probe(struct compute_vm_accel *probe);
+
+static void on_retry(void *user)
+{
+    struct compute_vm_accel *probe = user;
+    probe->retry = NULL;
+    start_probe(probe);
+}
+
+static void retry_later(struct compute_vm_accel *probe)
+{
+    if (probe->failures++ < RETRIES)
+        probe->retry = atl_loop_timer(probe->qemu->compute->loop, RETRY_S * ATL_SECOND * probe->failures, 0,
+                                      on_retry, probe);
+}
+
 static bool load_result(struct compute_vm_accel *probe)
 {
     char text[1024];
@@ -68,9 +88,15 @@ static bool load_result(struct compute_vm_accel *probe)
     if (line == NULL || strncmp(line + 1, probe->identity, strlen(probe->identity)) != 0)
         return false;
     *line = '\0';
-    if (strcmp(text, "kvm") != 0 && strcmp(text, "tcg") != 0)
+    /* After a failure in this boot, starts need not wait for the same result again. */
+    struct stat saved;
+    const bool works = strcmp(text, "kvm") == 0;
+    if (!works && (strcmp(text, "tcg") != 0 || stat(probe->path, &saved) != 0 ||
+                   saved.st_mtim.tv_sec < atl_clock_wall_seconds() - atl_clock_boot() / ATL_SECOND))
         return false;
-    set_accelerator(probe, strcmp(text, "kvm") == 0 ? "kvm" : "tcg", "result of an earlier probe");
+    set_accelerator(probe, works ? "kvm" : "tcg", "result of an earlier probe");
+    if (!works)
+        retry_later(probe);
     return true;
 }
 
@@ -93,6 +119,8 @@ static void on_probe_exit(const struct atl_process_end *end, void *user)
     (void)unlink(probe->image);
     save_result(probe, accel);
     set_accelerator(probe, accel, works ? "a guest booted with KVM" : "no guest booted with KVM in time");
+    if (!works)
+        retry_later(probe);
 }
 
 static bool write_image(const struct compute_vm_accel *probe)
@@ -159,14 +187,17 @@ void compute_vm_accel_open(struct compute_vm_module *qemu)
         set_accelerator(probe, "tcg", "as configured");
     else if (access("/dev/kvm", R_OK | W_OK) != 0)
         set_accelerator(probe, "tcg", "/dev/kvm is not available");
-    else if (!load_result(probe))
+    else if (!load_result(probe)) {
+        (void)unlink(probe->path); /* workers must wait for the new result */
         start_probe(probe);
+    }
 }
 
 void compute_vm_accel_close(struct compute_vm_module *qemu)
 {
     if (qemu->probe == NULL)
         return;
+    atl_timer_free(qemu->probe->retry);
     atl_process_free(qemu->probe->process);
     free(qemu->probe);
     qemu->probe = NULL;

@@ -51,6 +51,25 @@ static enum atl_code hash_password(Atoll__Qemu__V1__Config *config, struct atl_a
     return ATL_OK;
 }
 
+/* A new salt would give the guest a new instance id. Only hashes with the cost of hash_password() count. */
+static bool keep_stored_hash(const struct compute_vm_module *qemu, uint32_t vmid,
+                             Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
+{
+    struct compute_file file;
+    if (compute_vm_load_config(qemu, vmid, arena, &file, NULL, NULL) != ATL_OK)
+        return false;
+    char *stored = file.main->config->cipassword;
+    if (stored == NULL || (strncmp(stored, "$5$", 3) != 0 && strncmp(stored, "$6$", 3) != 0) ||
+        strstr(stored, "rounds=") != NULL)
+        return false;
+    const char *hash = crypt_r(set->cipassword, stored, atl_arena_new(arena, struct crypt_data));
+    if (hash == NULL || strcmp(hash, stored) != 0)
+        return false;
+    explicit_bzero(set->cipassword, strlen(set->cipassword));
+    set->cipassword = stored;
+    return true;
+}
+
 static bool will_run_windows(const struct compute_vm_module *qemu, uint32_t vmid,
                              const Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
 {
@@ -75,7 +94,9 @@ enum atl_code compute_vm_check_settings(const struct compute_vm_module *qemu, st
         set->cipassword = NULL; /* a client sends back what it has read */
     if (set->cipassword == NULL || set->cipassword[0] == '\0' || compute_is_password_hash(set->cipassword))
         return ATL_OK;
-    return will_run_windows(qemu, vmid, set, arena) ? ATL_OK : hash_password(set, arena, err);
+    if (will_run_windows(qemu, vmid, set, arena) || keep_stored_hash(qemu, vmid, set, arena))
+        return ATL_OK;
+    return hash_password(set, arena, err);
 }
 
 /* --- commands --- */

@@ -1,4 +1,5 @@
 /* Read-only methods of VMs: list, status, configuration and pending changes. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -130,7 +131,7 @@ static bool may_see(struct atl_subject *subject, uint32_t vmid)
 }
 
 /* `code: true`: lists only the guests on which the user has VM.Audit. */
-void compute_vm_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void answer_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct compute_vm_module *qemu = user;
     const Atoll__Qemu__V1__ListRequest *in = (const Atoll__Qemu__V1__ListRequest *)input;
@@ -155,6 +156,15 @@ void compute_vm_list(struct atl_request *request, const ProtobufCMessage *input,
         reply.entry[reply.n_entry++] = build_summary(&view, full, arena);
     }
     atl_request_reply(request, &reply.base);
+}
+
+void compute_vm_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct compute_vm_module *qemu = user;
+    if (atl_clock_monotonic() < qemu->powered_until)
+        compute_vm_refresh_state(qemu, request, input, qemu->powered_vmid, answer_list);
+    else
+        answer_list(request, input, user);
 }
 
 static void status_counters(const struct view *view, Atoll__Qemu__V1__GetStatusReply *reply)
@@ -273,6 +283,9 @@ void compute_vm_get_config(struct atl_request *request, const ProtobufCMessage *
     reply.config = in->current || of_snapshot ? file.main->config : compute_config_next(&file, arena);
     if (reply.config->cipassword != NULL)
         reply.config->cipassword = copy_text(arena, ATL_SECRET_MASK);
+    char *notes = reply.config->description;
+    for (size_t end = notes != NULL ? strlen(notes) : 0; end > 0 && isspace((unsigned char)notes[end - 1]);)
+        notes[--end] = '\0';
     reply.state = file.main->state;
     reply.digest = digest;
     atl_request_reply(request, &reply.base);

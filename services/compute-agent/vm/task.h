@@ -138,7 +138,20 @@ void compute_vm_stop_tpm(struct compute_vm_task *worker);
  */
 char *compute_vm_note_path(const char *run_dir, uint32_t vmid, const char *name, struct atl_arena *arena);
 
+/* --- what this node's QEMU has (task_models.c) --- */
+
+/* Names the machine type and processor model that QEMU lacks, with the commands that mend them; or NULL. */
+const char *compute_vm_missing_model(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config);
+/* Adds a machine version to the new settings of a Windows guest. present: its settings so far, or NULL. */
+void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *set,
+                            const Atoll__Qemu__V1__Config *present);
+/* The part of compute_vm_machine() for the processor model and the devices in `args`. */
+void compute_vm_find_models(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                            struct compute_machine *machine);
+
 /* Logs the settings in `set` (may be NULL) that have no effect. worker->file must contain them. */
+void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set);
+/* The same for new settings; it also logs those that this node cannot start. */
 void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set);
 
 /* Waits for the agent's boot probe and returns "kvm" or "tcg". */

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/volume.atl.h"
 #include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "guest/purge.h"
@@ -44,6 +45,33 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
     return ATL_OK;
 }
 
+/* Turns the new disks of a template into base volumes. A format that cannot be one stays as it is. */
+static enum atl_code make_base_volumes(struct compute_vm_task *worker,
+                                       struct compute_vm_created_volumes *created, struct atl_error *err)
+{
+    for (struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
+         disk->name != NULL; disk++) {
+        const Atoll__Storage__V1__VolumeInfo *base = NULL;
+        struct atl_error error = {0};
+        size_t at = 0;
+        while (at < created->count && strcmp(created->volumes[at], disk->volid) != 0)
+            at++;
+        if (at == created->count || !compute_disk_has_state(disk))
+            continue;
+        enum atl_code code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Template,
+                                                       disk->volid, &base, &error);
+        if (code == ATL_E_INVALID || code == ATL_E_STATE || code == ATL_E_EXISTS) {
+            atl_task_log(worker->task, "%s cannot have linked clones: %s", disk->name, error.text);
+            continue;
+        }
+        if (code != ATL_OK)
+            return atl_fail(err, code, NULL, "%s: %s", disk->name, error.text);
+        created->volumes[at] = base->volid;
+        compute_disk_set_volume(disk, base->volid, &worker->arena);
+    }
+    return ATL_OK;
+}
+
 /* Creates the volumes, fills in defaults and replaces the reservation with the real configuration. */
 static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
                                  struct atl_error *err)
@@ -55,7 +83,10 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     file.main->state->lock = worker->spec->lock;
     worker->file = file;
     compute_vm_log_ignored(worker, file.main->config);
+    compute_vm_pin_machine(worker, file.main->config, NULL);
     enum atl_code code = compute_vm_create_volumes(worker, file.main->config, created, err);
+    if (code == ATL_OK && file.main->config->template_)
+        code = make_base_volumes(worker, created, err);
     if (code == ATL_OK)
         code = fill_defaults(worker, err);
     if (code != ATL_OK)

@@ -217,6 +217,7 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
     }
     if (code != ATL_OK)
         return atl_fail(err, code, search.name, "%s: %s", search.name, error.text);
+    compute_vm_find_models(worker, config, machine);
     machine->devices = search.devices;
     machine->device_count = search.count;
     return find_firmware(worker, config, machine, err);

@@ -5,9 +5,12 @@
 #include <unistd.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disks.h"
 #include "guest/hook.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "pure/volid.h"
 #include "task/wait.h"
 #include "tree/txn.h"
 #include "vm/hooks.h"
@@ -139,8 +142,9 @@ static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct co
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
                                      worker->starts_paused || (config->has_freeze && config->freeze), err);
     if (code != ATL_OK) {
+        const char *missing = worker->memory == NULL ? compute_vm_missing_model(worker, config) : NULL;
         compute_vm_release_devices(worker);
-        return code;
+        return missing != NULL ? atl_fail(err, code, NULL, "start failed: %s", missing) : code;
     }
     (void)unlink(stop_marker(worker));
     atl_task_log(worker->task, "VM %" PRIu32 " started", worker->spec->vmid);
@@ -165,6 +169,47 @@ static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct a
     return ATL_OK;
 }
 
+/* libvirt and swtpm read only raw files. The old volume stays as an unused disk. */
+static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl_error *err)
+{
+    Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    for (struct compute_disk *disk = compute_disks(config, &worker->arena); disk->name != NULL; disk++) {
+        Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+        const char *old = disk->volid;
+        const char *ending = strrchr(old, '.');
+        const char *volid = NULL;
+        if (disk->role != COMPUTE_DISK_FIRMWARE || atl_volid_owner(old) != worker->spec->vmid ||
+            ending == NULL || !compute_list_has(".qcow2,.vmdk", ending))
+            continue;
+        request.volid = *disk->file;
+        request.storage = atl_arena_strndup(&worker->arena, old, strcspn(old, ":"));
+        request.vmid = worker->spec->vmid;
+        pb_storage_copy_volume_request_set_format(&request, "raw");
+        pb_storage_copy_volume_request_set_purpose(&request, "images");
+        enum atl_code code = compute_guest_copy_volume(&worker->guest, &request, &volid, err);
+        if (code != ATL_OK)
+            return code;
+        compute_disk_set_volume(disk, volid, &worker->arena);
+        compute_unused_add(config, old, &worker->arena);
+        atl_task_log(worker->task, "%s: converted '%s' to '%s'", disk->name, old, volid);
+        code = compute_vm_write_config(worker, err);
+        if (code != ATL_OK)
+            return code;
+    }
+    return ATL_OK;
+}
+
+static void check_boot_order(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config)
+{
+    const char *names[COMPUTE_BOOT_MAX];
+    size_t count = compute_boot_order(config, &worker->arena, names);
+    while (count > 0 && compute_drive_find(config, names[count - 1]) == NULL)
+        count--;
+    if (count == 0 && compute_main_disk(config, &worker->arena) != NULL)
+        atl_task_log(worker->task,
+                     "WARN: boot: the order names no drive of this VM; change it if the VM does not boot");
+}
+
 enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
     Atoll__Qemu__V1__Config *config = worker->file.main->config;
@@ -175,10 +220,13 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
         code = compute_vm_hooks.adopt_replica(worker, false, err);
     if (code == ATL_OK)
         code = apply_pending(worker, err);
+    if (code == ATL_OK)
+        code = convert_firmware(worker, err);
     if (code != ATL_OK)
         return code;
     config = worker->file.main->config;
-    compute_vm_log_ignored(worker, config);
+    compute_vm_log_without_effect(worker, config);
+    check_boot_order(worker, config);
     code = override_config(worker, config, err);
     if (code == ATL_OK)
         code = run_hook(worker, COMPUTE_PRE_START, err);

@@ -84,9 +84,9 @@ enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker, const struct 
     const struct compute_volume *volume = compute_machine_volume(machine, "tpmstate0");
     const struct passwd *user = getpwnam(worker->spec->qemu_user);
     const char *version = worker->file.main->config->tpmstate0->version;
-    if (access(SWTPM, X_OK) != 0)
+    if (access(SWTPM, X_OK) != 0 || access(SWTPM "_setup", X_OK) != 0) /* libvirt looks for both */
         return atl_fail(err, ATL_E_ABSENT, "tpmstate0",
-                        "tpmstate0 needs the Debian package swtpm on this node");
+                        "tpmstate0 needs the Debian packages swtpm and swtpm-tools on this node");
     if (volume == NULL || strchr(volume->path, ',') != NULL)
         return atl_fail(err, ATL_E_INVALID, "tpmstate0",
                         "tpmstate0 needs a volume without a comma in its path");

@@ -17,11 +17,19 @@
 #define RELEASE_WITHIN (8 * ATL_SECOND)
 
 /* Not atl_task_warn(): many clients send firewall=1, and some accept only the exit status "OK". */
-void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
+void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
 {
     const Atoll__Qemu__V1__Config *whole = compute_config_next(&worker->file, &worker->arena);
     for (const char *const *text = compute_request_ignored(set, whole, &worker->arena); *text != NULL; text++)
         atl_task_log(worker->task, "WARN: %s", *text);
+}
+
+void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
+{
+    compute_vm_log_without_effect(worker, set);
+    const char *missing = compute_vm_missing_model(worker, set);
+    if (missing != NULL)
+        atl_task_log(worker->task, "WARN: %s", missing);
 }
 
 /* --- the running guest --- */
@@ -212,12 +220,93 @@ static enum atl_code regenerate_cloudinit(struct hot *hot, struct atl_error *err
     return written == ATL_OK ? code : atl_fail(err, written, NULL, "%s", error.text);
 }
 
+static const struct compute_drive *find_drive(const struct hot *hot, const char *name)
+{
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(hot->guest.config, &hot->worker->arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(drives[i].name, name) == 0)
+            return &drives[i];
+    return NULL;
+}
+
+/* Sets hot->guest.iothread to a thread that no device of the running guest uses. */
+static enum atl_code provide_iothread(struct hot *hot, const char *domain, struct atl_error *err)
+{
+    hot->guest.iothread = compute_domain_free_iothread(domain);
+    if (hot->guest.iothread <= compute_domain_iothreads(domain))
+        return ATL_OK;
+    return hot->worker->driver->add_iothread(hot->worker->hypervisor, hot->guest.vmid, hot->guest.iothread,
+                                             err);
+}
+
+static enum atl_code plug_controller(struct hot *hot, uint32_t index, struct atl_error *err)
+{
+    const struct compute_drive *drive =
+        find_drive(hot, atl_arena_format(&hot->worker->arena, "scsi%" PRIu32, index));
+    COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
+    const char *domain = "";
+    enum atl_code code = read_domain(hot->worker, &domain, err);
+    if (code != ATL_OK || compute_domain_has_controller(domain, index))
+        return code;
+    if (drive != NULL && compute_drive_wants_iothread(hot->guest.config, drive))
+        code = provide_iothread(hot, domain, err);
+    if (code != ATL_OK)
+        return code;
+    compute_scsi_controller_xml(&hot->guest, index, &xml);
+    return send_device(hot, COMPUTE_ATTACH, xml.out.data, err);
+}
+
+/*
+ * Adds the I/O thread and the controller of a new disk. The lower controllers come too, because libvirt would
+ * add them on the target of a migration. All of them stay until the guest stops, for later disks.
+ */
+static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *drive, struct atl_error *err)
+{
+    const char *domain = "";
+    enum atl_code code = ATL_OK;
+    if (hot->domain == NULL || drive == NULL)
+        return ATL_OK;
+    if (drive->bus == COMPUTE_SCSI && compute_scsi_is_single(hot->guest.config)) {
+        for (uint32_t index = 0; code == ATL_OK && index <= drive->index; index++)
+            code = plug_controller(hot, index, err);
+        return code;
+    }
+    if (!compute_drive_wants_iothread(hot->guest.config, drive))
+        return ATL_OK;
+    code = read_domain(hot->worker, &domain, err);
+    return code == ATL_OK ? provide_iothread(hot, domain, err) : code;
+}
+
+static enum atl_code change_disk_limits(const struct hot *hot, const char *name, struct atl_error *err)
+{
+    const struct compute_drive *drive = find_drive(hot, name);
+    struct compute_disk_limit limits[COMPUTE_DISK_LIMITS];
+    char target[8];
+    if (hot->worker->driver->disk_limits == NULL || drive == NULL)
+        return ATL_OK;
+    compute_disk_limits(drive->drive, limits);
+    compute_disk_target(hot->guest.config, drive->bus, drive->index, target);
+    return hot->worker->driver->disk_limits(hot->worker->hypervisor, hot->guest.vmid, target, limits, err);
+}
+
+static enum atl_code change_tablet(const struct hot *hot, struct atl_error *err)
+{
+    const bool is_wanted = !hot->guest.config->has_tablet || hot->guest.config->tablet;
+    if (is_wanted == (strstr(hot->domain, "<input type='tablet'") != NULL))
+        return ATL_OK;
+    return send_device(hot, is_wanted ? COMPUTE_ATTACH : COMPUTE_DETACH, "<input type='tablet' bus='usb'/>",
+                       err);
+}
+
 static enum atl_code hotplug_drive_or_net(struct hot *hot, enum compute_hot_kind kind, const char *name,
                                           struct atl_error *err)
 {
     enum compute_device_action action = COMPUTE_CHANGE;
     const Atoll__Qemu__V1__Config *config = hot->guest.config;
     enum atl_code code = look_up_device(hot, config, name, err);
+    if (code == ATL_OK && kind == COMPUTE_HOT_DISK_ADD)
+        code = prepare_disk(hot, find_drive(hot, name), err);
     if (code != ATL_OK)
         return code;
     if (kind == COMPUTE_HOT_CPU_LIMITS)
@@ -253,6 +342,10 @@ static enum atl_code hotplug_setting(struct hot *hot, enum compute_hot_kind kind
         return change_memory(hot, err);
     case COMPUTE_HOT_CLOUDINIT:
         return regenerate_cloudinit(hot, err);
+    case COMPUTE_HOT_DISK_LIMITS:
+        return change_disk_limits(hot, name, err);
+    case COMPUTE_HOT_TABLET:
+        return change_tablet(hot, err);
     default:
         return hotplug_drive_or_net(hot, kind, name, err);
     }
@@ -308,7 +401,7 @@ static void log_refusal(struct compute_vm_task *worker, const char *name, const 
         reason += strlen(prefix);
     if (strstr(reason, "qdisc kind is unknown") != NULL)
         reason = "rate needs the kernel modules sch_htb and sch_sfq; the VM cannot start without them";
-    if (!compute_list_has("cpulimit,cpuunits,vcpus,memory,cloudinit", name) &&
+    if (!compute_list_has("cpulimit,cpuunits,vcpus,memory,cloudinit,tablet", name) &&
         !compute_setting_given(worker->file.main->config, name))
         reason = atl_arena_format(&worker->arena, "error on hot-unplugging device '%s' - %s", name, reason);
     const char *text = atl_arena_format(
@@ -420,6 +513,10 @@ enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec,
         code = compute_vm_lock_for_change(&worker, err);
     if (code == ATL_OK && worker.spec->upid != NULL)
         return settle_volumes(&worker, err);
+    if (code == ATL_OK && worker.spec->config != NULL &&
+        !compute_list_has(worker.spec->remove != NULL ? worker.spec->remove : "", "machine"))
+        compute_vm_pin_machine(&worker, worker.spec->config,
+                               compute_config_next(&worker.file, &worker.arena));
     if (code == ATL_OK && worker.spec->config != NULL)
         code = compute_vm_create_volumes(&worker, worker.spec->config, &created, err);
     if (code == ATL_OK)

@@ -297,6 +297,11 @@ static enum atl_code check_bridges(const Atoll__Qemu__V1__Config *config, struct
         const Atoll__Qemu__V1__Net *net = config->net[i]->value;
         if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
             return atl_fail(err, ATL_E_ABSENT, NULL, "bridge '%s' does not exist", net->bridge);
+        if (net != NULL && net->bridge != NULL && (net->has_tag || net->trunks != NULL) && !net->link_down)
+            return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
+                            "net%" PRIu32 ": VLAN tags are not implemented, and the interface must not join "
+                            "'%s' untagged; set it again with a vnet of that VLAN",
+                            config->net[i]->index, net->bridge);
     }
     return ATL_OK;
 }

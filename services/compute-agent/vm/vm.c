@@ -466,6 +466,11 @@ static void module_close(void *self)
 static void task_changed(void *self, const struct atl_task_info *info)
 {
     struct compute_vm_module *qemu = self;
+    if (compute_list_has("qmstart,qmstop,qmshutdown,qmreboot,qmsuspend,qmresume", info->parts.type)) {
+        qemu->powered_vmid = (uint32_t)strtoul(info->parts.id, NULL, 10);
+        qemu->powered_until =
+            atl_clock_monotonic() + (info->state == ATL_TASK_STOPPED ? 2 : 600) * ATL_SECOND;
+    }
     if (info->state != ATL_TASK_STOPPED)
         return;
     if (strcmp(info->parts.type, "qmshutdown") == 0 && strncmp(info->exit, "WARNINGS", 8) == 0)

@@ -34,12 +34,14 @@ struct compute_vm_module {
     struct compute_guest_info_table *infos;
     const char *accel; /* "kvm", "tcg"; NULL during the boot probe */
     struct compute_vm_accel *probe;
-    struct compute_vm_wait *waits;       /* requests that wait for the end of a task */
-    struct compute_vm_exit *exits;       /* results of programs in guests, newest first */
-    struct compute_vm_unplugs *unplugs;  /* guests that were asked to release a device */
-    struct compute_hardware *hardware;   /* mappings, CPU models and host devices */
-    struct compute_cleanup *cleanup;     /* removes interrupted creations */
-    bool swept;                          /* the search for interrupted tasks has run */
+    struct compute_vm_wait *waits;      /* requests that wait for the end of a task */
+    struct compute_vm_exit *exits;      /* results of programs in guests, newest first */
+    struct compute_vm_unplugs *unplugs; /* guests that were asked to release a device */
+    struct compute_hardware *hardware;  /* mappings, CPU models and host devices */
+    struct compute_cleanup *cleanup;    /* removes interrupted creations */
+    bool swept;                         /* the search for interrupted tasks has run */
+    uint32_t powered_vmid; /* the guest of the latest power task; the samples may lag behind it */
+    atl_ns powered_until;
     struct compute_vm_receive *receives; /* requests that wait until a task listens */
 };
 

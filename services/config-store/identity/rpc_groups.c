@@ -102,8 +102,11 @@ void config_handle_update_group(struct atl_request *request, const ProtobufCMess
 static bool delete_group(struct config_edit *edit, const void *input)
 {
     const Atoll__Access__V1__DeleteGroupRequest *params = input;
-    if (find_group(edit->request, edit->acl, params->groupid) == NULL)
+    if (atl_acl_group(edit->acl, params->groupid) == NULL) {
+        config_refuse(edit->request, ATL_E_ABSENT, "groupid",
+                      "delete group failed: group '%s' does not exist", params->groupid);
         return false;
+    }
     atl_acl_remove_group(edit->acl, params->groupid);
     return config_edit_may_grant(edit, "/") && config_edit_finish_users(edit);
 }

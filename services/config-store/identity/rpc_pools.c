@@ -131,6 +131,7 @@ static void handle_get(struct atl_request *request, const ProtobufCMessage *inpu
     }
     struct members members = find_members(config, &subject, pool, params->type, arena);
     Atoll__Pool__V1__GetPoolReply reply = pb_pool_get_pool_reply();
+    reply.poolid = params->poolid;
     reply.comment = comment_of(pool, arena);
     reply.members = atl_arena_array(arena, Atoll__Pool__V1__GetPoolReplyMembersEntry *, members.count + 1);
     for (size_t i = 0; i < members.count; i++) {

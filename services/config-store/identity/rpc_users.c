@@ -337,9 +337,8 @@ static bool delete_user(struct config_edit *edit, const void *input)
 {
     const Atoll__Access__V1__DeleteUserRequest *params = input;
     if (atl_acl_user(edit->acl, params->userid) == NULL) {
-        config_refuse(edit->request, ATL_E_ABSENT, "userid", "delete user failed: no such user ('%s')",
-                      params->userid);
-        return false;
+        atl_request_warn(edit->request, "user '%s' did not exist", params->userid);
+        return config_edit_finish_users(edit);
     }
     if (!config_edit_may_manage(edit, params->userid))
         return false;

@@ -136,7 +136,7 @@ static enum atl_code find_object(struct read_op *op, const ProtobufCMessage *inp
     if (vmid != 0) {
         const struct config_guest_row *guest = config_status_find_guest(status, vmid);
         bool is_vm = strstr(atl_request_rpc(op->request)->path, "/qemu/") != NULL;
-        if (guest == NULL || strcmp(guest->row.type, is_vm ? "qemu" : "lxc") != 0)
+        if (guest == NULL) /* clients ask for containers on the path of VMs too */
             return atl_fail(err, ATL_E_ABSENT, NULL, "%s %u does not exist", is_vm ? "VM" : "container",
                             vmid);
         op->kind = CONFIG_KIND_GUEST;

@@ -188,12 +188,8 @@ static enum atl_code add_features(struct compute_ct_build *build)
         compute_ct_add(build, "lxc.mount.entry",
                        "/sys/fs/fuse/connections sys/fs/fuse/connections none bind,optional 0 0");
     }
-    if (features != NULL && features->mount != NULL) {
-        if (build->plan.unprivileged)
-            return atl_fail(build->err, ATL_E_INVALID, "features",
-                            "mount: an unprivileged container cannot mount file systems");
+    if (features != NULL && features->mount != NULL)
         return add_mount_types(build, features->mount);
-    }
     return ATL_OK;
 }
 

@@ -56,6 +56,8 @@ struct compute_ct_plan {
     size_t count;
     struct compute_ct_mount *mounts; /* rootfs first */
     size_t mount_count;
+    Atoll__Lxc__V1__Mount **binds; /* the mounts with by_liblxc */
+    size_t bind_count;
     const char *seccomp; /* text of the file RUN_DIR/seccomp that the items name */
     bool unprivileged;
     Atoll__Lxc__V1__Device **devices;

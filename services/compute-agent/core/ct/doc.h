@@ -51,6 +51,12 @@ Atoll__Lxc__V1__Config *compute_ct_doc_desired(const struct compute_ct_doc *doc)
  */
 bool compute_ct_doc_apply_pending(struct compute_ct_doc *doc);
 
+/* Applies one pending change or deletion. */
+void compute_ct_doc_apply_one(struct compute_ct_doc *doc, const char *name);
+
+/* Removes the settings whose value is empty. */
+void compute_ct_drop_empty(Atoll__Lxc__V1__Config *config, struct atl_arena *arena);
+
 /* Fills the reply of `pending`: each setting with its current value, pending value and delete flag. */
 void compute_ct_doc_rows(const struct compute_ct_doc *doc, Atoll__Lxc__V1__GetPendingReply *reply);
 

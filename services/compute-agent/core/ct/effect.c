@@ -85,7 +85,7 @@ static bool is_unmanaged(const char *ostype)
     return ostype != NULL && strcmp(ostype, "unmanaged") == 0;
 }
 
-enum { NOTICES_PER_NET = 4, NOTICES_OTHER = 4 };
+enum { NOTICES_PER_NET = 4, NOTICES_OTHER = 5 };
 
 static void add_net_notices(struct notices *notices, const Atoll__Lxc__V1__NetSlot *entry, const char *ostype)
 {
@@ -122,6 +122,9 @@ char **compute_ct_without_effect(const Atoll__Lxc__V1__Config *config, struct at
         if (config->mp[i]->value != NULL && config->mp[i]->value->has_acl && !config->mp[i]->value->acl)
             add_notice(&notices, atl_arena_format(arena, "mp%" PRIu32 ": ", config->mp[i]->index), "acl=0",
                        no_acl);
+    if (config->unprivileged && config->features != NULL && config->features->mount != NULL)
+        add_notice(&notices, "features: ", "mount",
+                   "the kernel lets an unprivileged container mount no network or disk file system");
     if (config->nameserver != NULL && is_unmanaged(config->ostype))
         add_notice(&notices, "", "nameserver", no_files);
     if (config->searchdomain != NULL && is_unmanaged(config->ostype))

@@ -124,6 +124,8 @@ Atoll__Lxc__V1__Mount *compute_ct_mount_build(const struct compute_ct_mount *mou
 void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
                                const struct compute_ct_host_info *host_info, Atoll__Lxc__V1__StartSpec *spec)
 {
+    spec->bind = plan->binds;
+    spec->n_bind = plan->bind_count;
     spec->device = plan->devices;
     spec->n_device = plan->device_count;
     spec->dhcp = plan->dhcp;

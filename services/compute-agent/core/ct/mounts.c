@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/ct/build.h"
+#include "core/ct/helper_spec.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
 
@@ -62,8 +63,8 @@ static enum atl_code check_target(struct compute_ct_build *build, const char *fi
     if (target == NULL)
         return atl_fail(build->err, ATL_E_INVALID, field, "mp: the path inside the container is required");
     if (!compute_ct_path_is_clean(target))
-        return atl_fail(build->err, ATL_E_INVALID, field,
-                        "mp: '%s' must be an absolute path without '.', '..' or repeated slashes", target);
+        return atl_fail(build->err, ATL_E_INVALID, field, "mp: '%s' must be a path without '.' and '..'",
+                        target);
     if (strcmp(target, "/") == 0)
         return atl_fail(build->err, ATL_E_INVALID, field, "mp: '/' is reserved for rootfs");
     for (size_t i = 0; i < build->plan.mount_count; i++)
@@ -104,21 +105,23 @@ static enum atl_code check_once(struct compute_ct_build *build, const char *fiel
 static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, const Atoll__Lxc__V1__Mp *mp)
 {
     const char *slot = atl_arena_format(build->arena, "mp%" PRIu32, index);
-    enum atl_code code = check_target(build, slot, mp->mp);
+    const char *target = mp->mp != NULL ? compute_ct_path_tidy(mp->mp, build->arena) : NULL;
+    enum atl_code code = check_target(build, slot, target);
     if (code != ATL_OK)
         return code;
     if (mp->volume == NULL)
         return atl_fail(build->err, ATL_E_INVALID, slot, "volume: a value is required");
     bool bind = compute_ct_volume_kind(mp->volume) == COMPUTE_CT_HOST_PATH;
-    if (bind && !compute_ct_path_is_clean(mp->volume))
+    const char *volume = bind ? compute_ct_path_tidy(mp->volume, build->arena) : mp->volume;
+    if (bind && !compute_ct_path_is_clean(volume))
         return atl_fail(build->err, ATL_E_INVALID, slot, "volume: '%s' is not a plain absolute path",
                         mp->volume);
     code = check_once(build, slot, mp);
     if (code != ATL_OK)
         return code;
     struct compute_ct_mount mount = {.slot = slot,
-                                     .volume = mp->volume,
-                                     .target = mp->mp,
+                                     .volume = volume,
+                                     .target = target,
                                      .options = mp->mountoptions,
                                      .bind = bind,
                                      .ro = mp->ro,
@@ -127,13 +130,12 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
     code = add_mount(build, &mount, mp->idmap);
     if (code != ATL_OK)
         return code;
-    const char *source = mount.by_liblxc
-                             ? mp->volume
-                             : atl_arena_format(build->arena, "%s/%s", build->host_info->run_dir, slot);
+    const char *source =
+        mount.by_liblxc ? volume : atl_arena_format(build->arena, "%s/%s", build->host_info->run_dir, slot);
     compute_ct_add(build, "lxc.mount.entry",
                    atl_arena_format(build->arena, "%s %s none %s,create=dir%s 0 0",
                                     compute_ct_escape_path(build->arena, source),
-                                    compute_ct_escape_path(build->arena, mp->mp + 1),
+                                    compute_ct_escape_path(build->arena, target + 1),
                                     mount.by_liblxc ? bind_flags(mp->mountoptions, build->arena) : "bind",
                                     mount.ro ? ",ro" : ""));
     return ATL_OK;
@@ -158,5 +160,10 @@ enum atl_code compute_ct_build_mounts(struct compute_ct_build *build)
         if (slot->value != NULL)
             code = add_mp(build, slot->index, slot->value);
     }
+    struct compute_ct_plan *plan = &build->plan;
+    plan->binds = atl_arena_array(build->arena, Atoll__Lxc__V1__Mount *, plan->mount_count + 1);
+    for (size_t i = 0; i < plan->mount_count; i++)
+        if (plan->mounts[i].by_liblxc)
+            plan->binds[plan->bind_count++] = compute_ct_mount_build(&plan->mounts[i], build->arena);
     return code;
 }

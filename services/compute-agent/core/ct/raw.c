@@ -5,7 +5,7 @@
 
 /*
  * A name that ends in a dot is a prefix. The list omits keys that Atoll controls (rootfs, log, names, cgroup
- * folders) and keys that include other files.
+ * folders).
  */
 static const char *const allowed[] = {
     "lxc.apparmor.profile",
@@ -15,6 +15,7 @@ static const char *const allowed[] = {
     "lxc.selinux.context",
     "lxc.selinux.context.keyring",
     "lxc.idmap",
+    "lxc.include",
     "lxc.cap.drop",
     "lxc.cap.keep",
     "lxc.cgroup.",

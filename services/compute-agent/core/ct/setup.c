@@ -5,8 +5,23 @@
 
 #include "pure/buf.h"
 
-#define BEGIN "# --- BEGIN ATOLL ---\n"
-#define END   "# --- END ATOLL ---\n"
+#define BEGIN         "# --- BEGIN ATOLL ---\n"
+#define END           "# --- END ATOLL ---\n"
+
+#define GETTY_FOLDER  "/etc/systemd/system/container-getty@.service.d"
+#define TARGET_FOLDER "/etc/systemd/system/getty.target.d"
+
+/* systemd's own unit expects /dev/pts/N, and starts only if process 1 has the variable container_ttys. */
+static const char getty_text[] = "# Written by Atoll: a login on each terminal of the setting tty.\n"
+                                 "[Unit]\nConditionPathExists=\nConditionPathExists=/dev/tty%I\n\n"
+                                 "[Service]\nExecStart=\n"
+                                 "ExecStart=-/sbin/agetty --noclear --keep-baud - 115200,38400,9600 $TERM\n"
+                                 "StandardInput=tty\nStandardOutput=tty\n"
+                                 "TTYPath=/dev/tty%I\nUtmpIdentifier=tty%I\n";
+static const char target_text[] =
+    "# Written by Atoll.\n[Unit]\n"
+    "Wants=container-getty@1.service container-getty@2.service container-getty@3.service\n"
+    "Wants=container-getty@4.service container-getty@5.service container-getty@6.service\n";
 
 static bool is_managed(const Atoll__Lxc__V1__Setup *setup)
 {
@@ -174,6 +189,14 @@ size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_are
         add_file(files, &count, (struct compute_ct_file){.path = "/etc/resolv.conf", .mode = 0644});
     if (is_managed(setup))
         count += compute_ct_setup_net_files(setup, arena, files + count, COMPUTE_CT_FILES_MAX - 8 - count);
+    if (is_managed(setup) && setup->systemd) {
+        add_file(files, &count,
+                 (struct compute_ct_file){
+                     .path = GETTY_FOLDER "/atoll.conf", .folder = GETTY_FOLDER, .mode = 0644});
+        add_file(files, &count,
+                 (struct compute_ct_file){
+                     .path = TARGET_FOLDER "/atoll.conf", .folder = TARGET_FOLDER, .mode = 0644});
+    }
     if (is_managed(setup) && first)
         add_file(files, &count,
                  (struct compute_ct_file){.path = "/etc/machine-id", .mode = 0444, .only_existing = true});
@@ -205,6 +228,10 @@ const char *compute_ct_setup_text(const Atoll__Lxc__V1__Setup *setup, const char
         return text_if_changed(old, hosts_text(setup, old, arena));
     if (strcmp(path, "/etc/resolv.conf") == 0)
         return text_if_changed(old, resolv_text(setup, old, arena));
+    if (strcmp(path, GETTY_FOLDER "/atoll.conf") == 0)
+        return text_if_changed(old, getty_text);
+    if (strcmp(path, TARGET_FOLDER "/atoll.conf") == 0)
+        return text_if_changed(old, target_text);
     if (strcmp(path, "/etc/machine-id") == 0)
         return text_if_changed(old, "uninitialized\n"); /* systemd then generates a new id */
     if (strcmp(path, "/etc/shadow") == 0)

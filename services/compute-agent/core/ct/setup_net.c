@@ -116,85 +116,176 @@ static char *move_to_arena(struct atl_arena *arena, struct atl_buf *text)
 /* --- ifupdown ----------------------------------------------------------------------------------------------
  */
 
-static void ifupdown_v4(struct atl_buf *out, const Atoll__Lxc__V1__SetupNet *net)
-{
-    if (text_equals(net->ip, "dhcp")) {
-        atl_buf_printf(out, "iface %s inet dhcp\n", net->name);
-    } else if (is_static_address(net->ip)) {
-        atl_buf_printf(out, "iface %s inet static\n\taddress %s\n", net->name, net->ip);
-        if (net->gw != NULL &&
-            !is_in_subnet(net->ip, net->gw, 32)) { /* a gateway off the link needs its own route */
-            atl_buf_printf(out, "\tpost-up ip route add %s dev %s\n", net->gw, net->name);
-            atl_buf_printf(out, "\tpost-up ip route add default via %s dev %s\n", net->gw, net->name);
-            atl_buf_printf(out, "\tpre-down ip route del default via %s dev %s\n", net->gw, net->name);
-            atl_buf_printf(out, "\tpre-down ip route del %s dev %s\n", net->gw, net->name);
-        } else if (net->gw != NULL) {
-            atl_buf_printf(out, "\tgateway %s\n", net->gw);
-        }
-    } else {
-        atl_buf_printf(out, "iface %s inet manual\n", net->name);
-    }
-    atl_buf_char(out, '\n');
-}
+/* An interfaces file, split into what Atoll writes anew and what it keeps. */
+struct interfaces {
+    const Atoll__Lxc__V1__Setup *setup;
+    struct atl_arena *arena;
+    struct atl_buf *options; /* the lines of the managed stanzas; see options_index() */
+    struct atl_buf foreign;
+};
 
-static void ifupdown_v6(struct atl_buf *out, const Atoll__Lxc__V1__SetupNet *net)
-{
-    if (text_equals(net->ip6, "auto") || text_equals(net->ip6, "dhcp")) {
-        atl_buf_printf(out, "iface %s inet6 %s\n\n", net->name, net->ip6);
-    } else if (is_static_address(net->ip6)) {
-        atl_buf_printf(out, "iface %s inet6 static\n\taddress %s\n", net->name, net->ip6);
-        if (net->gw6 != NULL)
-            atl_buf_printf(out, "\tgateway %s\n", net->gw6);
-        atl_buf_char(out, '\n');
-    }
-}
-
-/* Is `word` (length bytes) one of our interfaces, or "lo"? */
-static bool is_managed_interface(const Atoll__Lxc__V1__Setup *setup, const char *word, size_t length)
+/* Returns the index in setup->net, n_net for "lo", or SIZE_MAX for an interface that Atoll does not manage.
+ */
+static size_t find_interface(const Atoll__Lxc__V1__Setup *setup, const char *name)
 {
     for (size_t i = 0; i < setup->n_net; i++)
-        if (strlen(setup->net[i]->name) == length && strncmp(setup->net[i]->name, word, length) == 0)
-            return true;
-    return length == 2 && strncmp(word, "lo", 2) == 0;
+        if (strcmp(setup->net[i]->name, name) == 0)
+            return i;
+    return strcmp(name, "lo") == 0 ? setup->n_net : SIZE_MAX;
 }
 
-/* Copies every stanza that does not describe an interface managed by Atoll. */
-static void copy_foreign_stanzas(const Atoll__Lxc__V1__Setup *setup, const char *old, struct atl_buf *out)
+static size_t options_index(size_t interface, bool is_v6)
 {
-    bool skip = false;
-    for (const char *line = old; *line != '\0';) {
-        size_t length = strcspn(line, "\n");
-        size_t blank = strspn(line, " \t");
-        size_t word = strcspn(line, " \t\n");
-        bool head = blank == 0 && length > 0;
-        bool names = head && ((word == 5 && strncmp(line, "iface", 5) == 0) ||
-                              (word == 4 && strncmp(line, "auto", 4) == 0) ||
-                              (word == 13 && strncmp(line, "allow-hotplug", 13) == 0));
-        if (names) {
-            const char *name = line + word + strspn(line + word, " \t");
-            skip = is_managed_interface(setup, name, strcspn(name, " \t\n"));
-        } else if (head) {
-            skip = false;
-        }
-        if (!skip && (length > 0 || (out->length > 1 && out->data[out->length - 2] != '\n'))) {
-            atl_buf_add(out, line, length);
-            atl_buf_char(out, '\n');
-        }
-        line += length + (line[length] == '\n' ? 1 : 0);
+    return 2 * interface + is_v6;
+}
+
+static const char *next_word(char **rest)
+{
+    *rest += strspn(*rest, " \t\r");
+    const char *word = *rest;
+    *rest += strcspn(*rest, " \t\r");
+    if (**rest != '\0')
+        *(*rest)++ = '\0';
+    return word;
+}
+
+static bool is_one_of(const char *word, const char *const *words)
+{
+    for (; *words != NULL; words++)
+        if (strcmp(word, *words) == 0)
+            return true;
+    return false;
+}
+
+static void keep_foreign(struct interfaces *file, const char *line)
+{
+    const struct atl_buf *out = &file->foreign;
+    if (line[0] != '\0' || (out->length > 1 && out->data[out->length - 2] != '\n'))
+        atl_buf_printf(&file->foreign, "%s\n", line);
+}
+
+/* Copies "auto eth0 br0" without the managed names. */
+static void keep_foreign_names(struct interfaces *file, const char *keyword, char *rest)
+{
+    bool has_any = false;
+    for (const char *name; *(name = next_word(&rest)) != '\0';) {
+        if (find_interface(file->setup, name) != SIZE_MAX)
+            continue;
+        atl_buf_printf(&file->foreign, "%s %s", has_any ? "" : keyword, name);
+        has_any = true;
     }
+    if (has_any)
+        atl_buf_char(&file->foreign, '\n');
+}
+
+static void read_interfaces(struct interfaces *file, const char *old)
+{
+    static const char *const heads[] = {"mapping",    "source", "source-directory", "rename", "no-auto-down",
+                                        "no-scripts", NULL};
+    static const char *const ours[] = {"address", "netmask", "network", "broadcast", "gateway", "", NULL};
+    struct atl_buf *options = NULL; /* of the managed stanza that is open */
+    char *text = atl_arena_strdup(file->arena, old);
+    for (const char *line; (line = strsep(&text, "\n")) != NULL;) {
+        char *rest = atl_arena_strdup(file->arena, line);
+        const char *keyword = next_word(&rest);
+        if (strcmp(keyword, "auto") == 0 || strncmp(keyword, "allow-", strlen("allow-")) == 0) {
+            options = NULL;
+            keep_foreign_names(file, keyword, rest);
+            continue;
+        }
+        if (strcmp(keyword, "iface") == 0) {
+            const size_t interface = find_interface(file->setup, next_word(&rest));
+            const bool is_v6 = strcmp(next_word(&rest), "inet6") == 0;
+            options = interface != SIZE_MAX ? &file->options[options_index(interface, is_v6)] : NULL;
+            if (options != NULL)
+                continue;
+        }
+        if (is_one_of(keyword, heads))
+            options = NULL;
+        if (options == NULL || line[0] == '#')
+            keep_foreign(file, line);
+        else if (!is_one_of(keyword, ours))
+            atl_buf_printf(options, "\t%s\n", line + strspn(line, " \t"));
+    }
+}
+
+/* A gateway off the link needs its own route. */
+static const char *route_lines(const char *gw, const char *name, struct atl_arena *arena)
+{
+    return atl_arena_format(
+        arena,
+        "\tpost-up ip route add %s dev %s\n\tpost-up ip route add default via %s dev %s\n"
+        "\tpre-down ip route del default via %s dev %s\n\tpre-down ip route del %s dev %s\n",
+        gw, name, gw, name, gw, name, gw, name);
+}
+
+/* Returns the user's options of a stanza: all except the routes of an earlier start. */
+static const char *own_options(const struct interfaces *file, size_t interface, bool is_v6)
+{
+    static const char head[] = "\tpost-up ip route add default via ";
+    const char *options = file->options[options_index(interface, is_v6)].data;
+    const char *route = options != NULL ? strstr(options, head) : NULL;
+    if (route == NULL || interface == file->setup->n_net)
+        return options != NULL ? options : "";
+    const char *gw =
+        atl_arena_strndup(file->arena, route + strlen(head), strcspn(route + strlen(head), " \n"));
+    const char *lines = route_lines(gw, file->setup->net[interface]->name, file->arena);
+    const char *found = strstr(options, lines);
+    if (found == NULL)
+        return options;
+    return atl_arena_format(file->arena, "%.*s%s", (int)(found - options), options, found + strlen(lines));
+}
+
+static void ifupdown_v4(struct atl_buf *out, const struct interfaces *file, size_t interface)
+{
+    const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
+    if (!is_static_address(net->ip))
+        atl_buf_printf(out, "iface %s inet %s\n", net->name,
+                       text_equals(net->ip, "dhcp") ? "dhcp" : "manual");
+    else
+        atl_buf_printf(out, "iface %s inet static\n\taddress %s\n", net->name, net->ip);
+    if (is_static_address(net->ip) && net->gw != NULL && is_in_subnet(net->ip, net->gw, 32))
+        atl_buf_printf(out, "\tgateway %s\n", net->gw);
+    else if (is_static_address(net->ip) && net->gw != NULL)
+        atl_buf_text(out, route_lines(net->gw, net->name, file->arena));
+    atl_buf_printf(out, "%s\n", own_options(file, interface, false));
+}
+
+static void ifupdown_v6(struct atl_buf *out, const struct interfaces *file, size_t interface)
+{
+    const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
+    const char *options = own_options(file, interface, true);
+    if (text_equals(net->ip6, "auto") || text_equals(net->ip6, "dhcp"))
+        atl_buf_printf(out, "iface %s inet6 %s\n", net->name, net->ip6);
+    else if (is_static_address(net->ip6))
+        atl_buf_printf(out, "iface %s inet6 static\n\taddress %s\n", net->name, net->ip6);
+    else if (options[0] != '\0')
+        atl_buf_printf(out, "iface %s inet6 manual\n", net->name);
+    else
+        return;
+    if (is_static_address(net->ip6) && net->gw6 != NULL)
+        atl_buf_printf(out, "\tgateway %s\n", net->gw6);
+    atl_buf_printf(out, "%s\n", options);
 }
 
 static const char *ifupdown_text(const Atoll__Lxc__V1__Setup *setup, const char *old, struct atl_arena *arena)
 {
+    struct interfaces file = {
+        .setup = setup,
+        .arena = arena,
+        .options = atl_arena_array(arena, struct atl_buf, options_index(setup->n_net + 1, false))};
     struct atl_buf text = {0};
-    atl_buf_text(&text, "auto lo\niface lo inet loopback\niface lo inet6 loopback\n\n");
+    read_interfaces(&file, old != NULL ? old : "");
+    atl_buf_printf(&text, "auto lo\niface lo inet loopback\n%siface lo inet6 loopback\n%s\n",
+                   own_options(&file, setup->n_net, false), own_options(&file, setup->n_net, true));
     for (size_t i = 0; i < setup->n_net; i++) {
         atl_buf_printf(&text, "auto %s\n", setup->net[i]->name);
-        ifupdown_v4(&text, setup->net[i]);
-        ifupdown_v6(&text, setup->net[i]);
+        ifupdown_v4(&text, &file, i);
+        ifupdown_v6(&text, &file, i);
     }
-    if (old != NULL)
-        copy_foreign_stanzas(setup, old, &text);
+    atl_buf_text(&text, move_to_arena(arena, &file.foreign));
+    for (size_t i = 0; i < options_index(setup->n_net + 1, false); i++)
+        atl_buf_done(&file.options[i]);
     while (text.length > 1 && text.data[text.length - 2] == '\n')
         text.data[--text.length] = '\0';
     return move_to_arena(arena, &text);

@@ -259,7 +259,9 @@ static enum atl_code check_path_is_free(const struct compute_ct_doc *target, con
     const Atoll__Lxc__V1__Config *config = compute_ct_doc_desired(target);
     for (size_t i = 0; mp != NULL && mp->mp != NULL && i < config->n_mp; i++) {
         const Atoll__Lxc__V1__Mp *other = config->mp[i]->value;
-        if (other != NULL && other->mp != NULL && strcmp(other->mp, mp->mp) == 0)
+        if (other != NULL && other->mp != NULL &&
+            strcmp(compute_ct_path_tidy(other->mp, target->arena),
+                   compute_ct_path_tidy(mp->mp, target->arena)) == 0)
             return atl_fail(err, ATL_E_INVALID, "target-volume",
                             "the other container already mounts mp%" PRIu32
                             " at '%s'; move the volume to unusedN",

@@ -191,6 +191,42 @@ bool compute_ct_doc_apply_pending(struct compute_ct_doc *doc)
     return true;
 }
 
+static Atoll__Lxc__V1__Config *decode_config(const struct atl_param *params, size_t count,
+                                             struct atl_arena *arena)
+{
+    struct atl_errors errors = {0};
+    ProtobufCMessage *message = NULL;
+    if (atl_params_decode(config_table, params, count, arena, &message, &errors) != ATL_OK)
+        return NULL;
+    return (Atoll__Lxc__V1__Config *)message;
+}
+
+void compute_ct_doc_apply_one(struct compute_ct_doc *doc, const char *name)
+{
+    Atoll__Lxc__V1__Config *pending = doc->pending != NULL ? doc->pending->config : NULL;
+    const struct atl_param param = {
+        .name = name,
+        .value = pending != NULL ? atl_message_text(config_table, &pending->base, name, doc->arena) : NULL};
+    const Atoll__Lxc__V1__Config *one = param.value != NULL ? decode_config(&param, 1, doc->arena) : NULL;
+    cancel_pending_delete(doc, name);
+    if (one == NULL) {
+        (void)clear_setting(doc, name); /* without a free slot, the volume stays unlisted */
+        return;
+    }
+    (void)merge_now(doc, one);
+    (void)atl_message_clear(config_table, &pending->base, name); /* it is set */
+}
+
+void compute_ct_drop_empty(Atoll__Lxc__V1__Config *config, struct atl_arena *arena)
+{
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    atl_params_encode(config_table, &config->base, arena, &params, &count);
+    for (size_t i = 0; i < count; i++)
+        if (params[i].value[0] == '\0')
+            (void)atl_message_clear(config_table, &config->base, params[i].name); /* it is set */
+}
+
 static void copy_name(char *to, const char *name)
 {
     (void)atl_copy(to, ATL_FIELD_MAX, name);
@@ -247,16 +283,6 @@ static enum atl_code check_settable(const struct compute_ct_doc *doc, const char
     return ATL_OK;
 }
 
-static Atoll__Lxc__V1__Config *decode_config(const struct atl_param *params, size_t count,
-                                             struct atl_arena *arena)
-{
-    struct atl_errors errors = {0};
-    ProtobufCMessage *message = NULL;
-    if (atl_params_decode(config_table, params, count, arena, &message, &errors) != ATL_OK)
-        return NULL;
-    return (Atoll__Lxc__V1__Config *)message;
-}
-
 /* Applies the settings that can change immediately, and makes the others pending. */
 static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct compute_ct_update *update,
                                     struct compute_ct_change *change, struct atl_error *err)
@@ -269,9 +295,15 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
     size_t live_count = 0;
     size_t later_count = 0;
     for (size_t i = 0; i < count; i++) {
-        enum atl_code code = check_settable(doc, params[i].name, params[i].value, err);
+        const bool is_empty = params[i].value[0] == '\0';
+        enum atl_code code =
+            is_empty ? remove_setting(doc, &(const struct compute_ct_update){.running = update->running},
+                                      params[i].name, change, err)
+                     : check_settable(doc, params[i].name, params[i].value, err);
         if (code != ATL_OK)
             return code;
+        if (is_empty)
+            continue;
         cancel_pending_delete(doc, params[i].name);
         if (update->running && !compute_ct_setting_is_live(params[i].name) &&
             !compute_ct_same_effect(doc->now->config, params[i].name, params[i].value, doc->arena)) {

@@ -111,6 +111,18 @@ enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint
     return ATL_OK;
 }
 
+char *compute_ct_path_tidy(const char *path, struct atl_arena *arena)
+{
+    char *tidy = atl_arena_alloc(arena, strlen(path) + 2);
+    size_t length = 0;
+    tidy[length++] = '/';
+    for (; *path != '\0'; path++)
+        if (*path != '/' || tidy[length - 1] != '/')
+            tidy[length++] = *path;
+    tidy[length > 1 && tidy[length - 1] == '/' ? length - 1 : length] = '\0';
+    return tidy;
+}
+
 bool compute_ct_path_is_clean(const char *path)
 {
     size_t length = strlen(path);

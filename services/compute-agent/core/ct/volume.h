@@ -45,6 +45,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_resize_bytes(const char *text, uint64_t 
  * trailing slash (except "/").
  */
 bool compute_ct_path_is_clean(const char *path);
+/* Returns the path with a slash in front, none at the end, and no repeated ones. */
+char *compute_ct_path_tidy(const char *path, struct atl_arena *arena);
 
 enum { COMPUTE_MAC_TEXT = 18 };
 /* Generates "BC:24:11:xx:xx:xx" from random bytes. A prefix of up to three bytes replaces the default. */

@@ -58,6 +58,23 @@ const char **compute_qemu_machines(const char *help, struct atl_arena *arena)
     return names;
 }
 
+bool compute_qemu_lists(const char *const *names, const char *name)
+{
+    while (*names != NULL && strcmp(*names, name) != 0)
+        names++;
+    return *names != NULL;
+}
+
+const char *compute_qemu_newest_machine(const char *const *machines, bool q35)
+{
+    const char *newest = NULL;
+    for (; *machines != NULL; machines++)
+        if (starts_with(*machines, q35 ? "pc-q35-" : "pc-i440fx-") &&
+            (newest == NULL || strverscmp(*machines, newest) > 0))
+            newest = *machines;
+    return newest;
+}
+
 const char *compute_cpu_vendor(const char *model)
 {
     static const char *const amd[] = {"EPYC", "Opteron", "athlon", "phenom"};

@@ -10,6 +10,10 @@ const char **compute_qemu_cpus(const char *help, struct atl_arena *arena);
 const char **compute_qemu_cpu_flags(const char *help, struct atl_arena *arena);
 const char **compute_qemu_machines(const char *help, struct atl_arena *arena); /* "pc-q35-7.2" */
 
+bool compute_qemu_lists(const char *const *names, const char *name);
+/* The machine type with the highest version, or NULL. */
+const char *compute_qemu_newest_machine(const char *const *machines, bool q35);
+
 /* "GenuineIntel", "AuthenticAMD" or "default". */
 const char *compute_cpu_vendor(const char *model);
 

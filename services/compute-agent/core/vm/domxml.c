@@ -6,6 +6,7 @@
 #include <string.h>
 
 enum { SPARE_PORTS = 6, NAMED_UUID = 37 };
+enum { ARGS_SLOT_FIRST = 0x19 }; /* counts down; q35 has its own devices above it, and libvirt counts up */
 
 /* --- identity ---------------------------------------------------------------------------------------------
  */
@@ -74,18 +75,17 @@ static void domain_sysinfo(const struct compute_guest *guest, struct compute_xml
     compute_xml_end(xml);
 }
 
-/* Removes suffixes that QEMU does not know, as in "pc-i440fx-7.2+pve0" and "pc-q35-7.2.pxe". */
-static const char *machine_type(const struct compute_guest *guest)
+const char *compute_machine_type(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {
-    const Atoll__Qemu__V1__Machine *machine = guest->config->machine;
+    const Atoll__Qemu__V1__Machine *machine = config->machine;
     if (machine == NULL || machine->type == NULL)
-        return compute_is_arm(guest->config) ? "virt" : "pc";
+        return compute_is_arm(config) ? "virt" : "pc";
     const char *type = machine->type;
     size_t length = strcspn(type, "+");
     const char *pxe = strstr(type, ".pxe");
     if (pxe != NULL && (size_t)(pxe - type) < length)
         length = (size_t)(pxe - type);
-    return atl_arena_strndup(guest->arena, type, length);
+    return atl_arena_strndup(arena, type, length);
 }
 
 static void domain_os(const struct compute_guest *guest, struct compute_xml *xml)
@@ -94,7 +94,7 @@ static void domain_os(const struct compute_guest *guest, struct compute_xml *xml
     compute_xml_begin(xml, "os");
     compute_xml_begin(xml, "type");
     compute_xml_attr(xml, "arch", compute_is_arm(config) ? "aarch64" : "x86_64");
-    compute_xml_attr(xml, "machine", machine_type(guest));
+    compute_xml_attr(xml, "machine", compute_machine_type(config, guest->arena));
     compute_xml_text(xml, "hvm");
     compute_xml_end(xml);
     compute_xml_firmware(guest, xml);
@@ -273,9 +273,9 @@ static const char *next_word(const char **at, struct atl_arena *arena)
 static const char *cpu_args(const struct compute_guest *guest)
 {
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
-    const char *args = "";
+    const char *args = compute_cpu_option(guest);
     if (cpu != NULL && cpu->has_level)
-        args = atl_arena_format(guest->arena, "-global x86_64-cpu.level=%" PRId64 " ", cpu->level);
+        args = atl_arena_format(guest->arena, "%s-global x86_64-cpu.level=%" PRId64 " ", args, cpu->level);
     if (cpu != NULL && cpu->has_guest_phys_bits)
         args = atl_arena_format(guest->arena, "%s-global x86_64-cpu.guest-phys-bits=%" PRId64 " ", args,
                                 cpu->guest_phys_bits);
@@ -287,6 +287,17 @@ static bool has_args(const struct compute_guest *guest)
     return guest->config->args != NULL || cpu_args(guest)[0] != '\0';
 }
 
+/* QEMU would give such a device the first slot, which libvirt has assigned to one of its own. */
+static bool needs_slot(const struct compute_guest *guest, const char *device)
+{
+    const char *help = guest->machine->device_help;
+    if (help == NULL || strstr(device, ",addr=") != NULL || strstr(device, ",bus=") != NULL)
+        return false;
+    const char *name = atl_arena_strndup(guest->arena, device, strcspn(device, ","));
+    return strstr(help, atl_arena_format(guest->arena, "name \"%s\", bus PCI", name)) != NULL ||
+           strstr(help, atl_arena_format(guest->arena, "bus PCI, alias \"%s\"", name)) != NULL;
+}
+
 static void domain_args(const struct compute_guest *guest, struct compute_xml *xml)
 {
     if (!has_args(guest))
@@ -294,8 +305,12 @@ static void domain_args(const struct compute_guest *guest, struct compute_xml *x
     const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest),
                                       guest->config->args != NULL ? guest->config->args : "");
     compute_xml_begin(xml, "qemu:commandline");
-    for (const char *word = next_word(&at, guest->arena); word != NULL; word = next_word(&at, guest->arena))
+    unsigned int slot = ARGS_SLOT_FIRST;
+    for (const char *last = "", *word; (word = next_word(&at, guest->arena)) != NULL; last = word) {
+        if (strcmp(last, "-device") == 0 && slot > 2 && needs_slot(guest, word))
+            word = atl_arena_format(guest->arena, "%s,addr=0x%x", word, slot--);
         compute_xml_empty(xml, "qemu:arg", "value", word, NULL);
+    }
     compute_xml_end(xml);
 }
 

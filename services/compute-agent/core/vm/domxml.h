@@ -52,6 +52,9 @@ struct compute_machine {
     size_t device_count;
     const Atoll__Qemu__V1__Cpu *custom_cpu; /* replaces the `cpu` setting; NULL: none */
     const struct compute_backing *backing;  /* NULL: none */
+    bool is_amd;
+    bool bypasses_cpu_map;   /* libvirt does not know the processor model, so QEMU gets it directly */
+    const char *device_help; /* QEMU's list of devices, if `args` adds one */
 };
 
 struct compute_guest {
@@ -59,6 +62,7 @@ struct compute_guest {
     const Atoll__Qemu__V1__Config *config;
     const struct compute_machine *machine;
     struct atl_arena *arena; /* for intermediate results */
+    uint32_t iothread; /* hotplug: the I/O thread of the new drive, from 1; 0: by the drive's position */
 };
 
 enum { COMPUTE_DOMAIN_NAME_MAX = 24, COMPUTE_BOOT_MAX = 128, COMPUTE_SERIAL_PORTS = 4 };
@@ -79,6 +83,32 @@ void compute_disk_xml(const struct compute_guest *guest, const struct compute_dr
                       struct compute_xml *xml);
 void compute_net_xml(const struct compute_guest *guest, const Atoll__Qemu__V1__NetSlot *slot, uint32_t boot,
                      struct compute_xml *xml);
+
+/* For hotplug with virtio-scsi-single: the controller of scsiINDEX. */
+void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml);
+bool compute_scsi_is_single(const Atoll__Qemu__V1__Config *config);
+bool compute_drive_wants_iothread(const Atoll__Qemu__V1__Config *config, const struct compute_drive *drive);
+/* In a running domain: the number of I/O threads, the lowest id that no device uses, and a SCSI controller.
+ */
+uint32_t compute_domain_iothreads(const char *xml);
+uint32_t compute_domain_free_iothread(const char *xml);
+bool compute_domain_has_controller(const char *xml, uint32_t index);
+
+/* An I/O limit of a disk, with libvirt's name. 0: no limit. */
+enum { COMPUTE_DISK_LIMITS = 18 };
+struct compute_disk_limit {
+    const char *name;
+    uint64_t value;
+};
+void compute_disk_limits(const Atoll__Qemu__V1__Drive *drive,
+                         struct compute_disk_limit ret_limits[COMPUTE_DISK_LIMITS]);
+
+/* QEMU's name of the machine type, without suffixes such as "+pve0". */
+const char *compute_machine_type(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
+/* True for the models that every node has, such as "host" and "x86-64-v3". */
+bool compute_cpu_is_generic(const char *model);
+/* QEMU's option for a model that libvirt does not know, followed by a space; otherwise "". */
+const char *compute_cpu_option(const struct compute_guest *guest);
 
 /* These return NULL if the machine has no such entry. */
 const struct compute_volume *compute_machine_volume(const struct compute_machine *machine, const char *name);

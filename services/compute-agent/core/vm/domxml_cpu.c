@@ -1,4 +1,5 @@
 /* Processor, features and clock of a domain. */
+#include "core/vm/config.h"
 #include "core/vm/domxml.h"
 
 #include <stdio.h>
@@ -37,6 +38,24 @@ static void cpu_feature(struct compute_xml *xml, const char *policy, const char 
     if (strncmp(word, "hv-", 3) == 0) /* Hyper-V enlightenments belong in <features> */
         return;
     compute_xml_empty(xml, "feature", "policy", policy, "name", word, NULL);
+}
+
+bool compute_cpu_is_generic(const char *model)
+{
+    return cpu_level(model) != NULL || compute_list_has("host,max,kvm32,kvm64,qemu32,qemu64", model);
+}
+
+/* Returns the flags with the host's name for nested-virt. */
+static const char *host_flags(const struct compute_guest *guest)
+{
+    static const char nested[] = "nested-virt";
+    const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
+    const char *flags = cpu != NULL && cpu->flags != NULL ? cpu->flags : "";
+    const char *at = strstr(flags, nested);
+    if (at == NULL)
+        return flags;
+    return atl_arena_format(guest->arena, "%.*s%s%s", (int)(at - flags), flags,
+                            guest->machine->is_amd ? "svm" : "vmx", at + strlen(nested));
 }
 
 static void cpu_flags(struct compute_xml *xml, const char *flags)
@@ -147,6 +166,24 @@ const Atoll__Qemu__V1__Cpu *compute_guest_cpu(const struct compute_guest *guest)
     return guest->machine->custom_cpu != NULL ? guest->machine->custom_cpu : guest->config->cpu;
 }
 
+/* Returns the setting, or the width for a guest whose memory exceeds QEMU's default of 40 bits, or NULL. */
+static const char *address_bits(const struct compute_guest *guest, bool host_model)
+{
+    enum { DEFAULT_BITS = 40, DEVICES_MIB = 64 << 10, TIB_MIB = 1 << 20 };
+    const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
+    if (cpu != NULL && cpu->phys_bits != NULL)
+        return cpu->phys_bits;
+    uint64_t mib =
+        compute_memory_mib(guest->config) * (compute_can_hotplug_memory(guest->config) ? 2 : 1) + DEVICES_MIB;
+    if (host_model || mib <= TIB_MIB || compute_is_arm(guest->config))
+        return NULL;
+    unsigned int bits = DEFAULT_BITS;
+    while (bits < 52 &&
+           UINT64_C(1) << (bits - 20) < mib + TIB_MIB) /* for AMD, QEMU puts the memory above 1 TiB */
+        bits++;
+    return atl_arena_format(guest->arena, "%u", bits);
+}
+
 /* libvirt passes the host's width through only together with the host's model. */
 static void cpu_address_width(const char *bits, bool host_model, struct compute_xml *xml)
 {
@@ -177,14 +214,16 @@ void compute_xml_cpu(const struct compute_guest *guest, struct compute_xml *xml)
         compute_xml_attr(xml, "mode", "custom");
         compute_xml_attr(xml, "match", "exact");
         compute_xml_attr(xml, "check", "none");
-        compute_xml_element(xml, "model", level != NULL ? "qemu64" : type);
+        compute_xml_element(xml, "model",
+                            level != NULL || guest->machine->bypasses_cpu_map ? "qemu64" : type);
     }
     cpu_topology(config, xml);
-    cpu_address_width(cpu != NULL ? cpu->phys_bits : NULL, kvm && strcmp(type, "host") == 0, xml);
+    cpu_address_width(address_bits(guest, kvm && strcmp(type, "host") == 0), kvm && strcmp(type, "host") == 0,
+                      xml);
     if (level != NULL)
         cpu_level_flags(xml, level);
-    if (cpu != NULL && cpu->flags != NULL)
-        cpu_flags(xml, cpu->flags);
+    if (!guest->machine->bypasses_cpu_map)
+        cpu_flags(xml, host_flags(guest));
     cpu_numa(guest, xml);
     compute_xml_end(xml);
     numa_tune(guest, xml);
@@ -195,12 +234,49 @@ static bool cpu_has_flag(const Atoll__Qemu__V1__Cpu *cpu, const char *flag)
     return cpu != NULL && cpu->flags != NULL && strstr(cpu->flags, flag) != NULL;
 }
 
+static bool is_modern_windows(const char *os)
+{
+    return strcmp(os, "win7") != 0 && strncmp(os, "win", 3) == 0;
+}
+
+/* This option replaces libvirt's, so it repeats what compute_xml_cpu() and compute_xml_features() write. */
+const char *compute_cpu_option(const struct compute_guest *guest)
+{
+    const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
+    if (!guest->machine->bypasses_cpu_map || cpu == NULL)
+        return "";
+    const bool kvm = compute_uses_kvm(guest->config, guest->machine);
+    const char *bits = address_bits(guest, false);
+    ATL_BUF_AT_EXIT struct atl_buf option = {0};
+    atl_buf_printf(&option, "-cpu %s", cpu->cputype);
+    for (const char *at = host_flags(guest); *at != '\0'; at += strspn(at, ";, ")) {
+        const int length = (int)strcspn(at, ";, ");
+        if (length > 1 && (kvm || strncmp(at + 1, "hv-", 3) != 0))
+            atl_buf_printf(&option, ",%.*s=%s", length - 1, at + 1, at[0] == '+' ? "on" : "off");
+        at += length;
+    }
+    if (bits != NULL && strcmp(bits, "host") != 0)
+        atl_buf_printf(&option, ",phys-bits=%s", bits);
+    if (kvm && cpu->hidden)
+        atl_buf_text(&option, ",kvm=off");
+    if (kvm && compute_is_windows(guest->config)) {
+        atl_buf_text(&option, ",hv-time=on,hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff");
+        if (is_modern_windows(guest->config->ostype))
+            atl_buf_text(&option, ",hv-vpindex=on,hv-runtime=on,hv-synic=on,hv-stimer=on,hv-reset=on");
+        if (cpu->hv_vendor_id != NULL)
+            atl_buf_printf(&option, ",hv-vendor-id=%s", cpu->hv_vendor_id);
+    }
+    /* White space or a quote would let a user add options. */
+    return strpbrk(option.data + strlen("-cpu "), " \t\r\n'\"\\") == NULL
+               ? atl_arena_format(guest->arena, "%s ", option.data)
+               : "";
+}
+
 /* Hyper-V enlightenments make Windows much faster. Only KVM provides them. */
 static void features_hyperv(const struct compute_guest *guest, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
-    const char *os = guest->config->ostype;
-    bool modern = strcmp(os, "win7") != 0 && strncmp(os, "win", 3) == 0;
+    bool modern = is_modern_windows(guest->config->ostype);
     static const char *const basic[] = {"relaxed", "vapic"};
     static const char *const more[] = {"vpindex", "runtime", "synic", "stimer", "reset"};
     compute_xml_begin(xml, "hyperv");

@@ -36,7 +36,7 @@ static const char *scsi_model(const Atoll__Qemu__V1__Config *config)
     return "lsilogic";
 }
 
-static bool scsi_single(const Atoll__Qemu__V1__Config *config)
+bool compute_scsi_is_single(const Atoll__Qemu__V1__Config *config)
 {
     return strcmp(scsi_hardware(config), "virtio-scsi-single") == 0;
 }
@@ -78,11 +78,11 @@ void compute_disk_target(const Atoll__Qemu__V1__Config *config, enum compute_bus
     }
 }
 
-static bool wants_iothread(const Atoll__Qemu__V1__Config *config, const struct compute_drive *item)
+bool compute_drive_wants_iothread(const Atoll__Qemu__V1__Config *config, const struct compute_drive *item)
 {
     if (!item->drive->has_iothread || !item->drive->iothread)
         return false;
-    return item->bus == COMPUTE_VIRTIO || (item->bus == COMPUTE_SCSI && scsi_single(config));
+    return item->bus == COMPUTE_VIRTIO || (item->bus == COMPUTE_SCSI && compute_scsi_is_single(config));
 }
 
 /* The iothread of a drive, from 1; 0: it has none. */
@@ -92,11 +92,11 @@ static uint32_t iothread_of(const struct compute_guest *guest, enum compute_bus 
     const struct compute_drive *drives = compute_drives(guest->config, guest->arena, &count);
     uint32_t number = 0;
     for (size_t i = 0; i < count; i++) {
-        if (!wants_iothread(guest->config, &drives[i]))
+        if (!compute_drive_wants_iothread(guest->config, &drives[i]))
             continue;
         number++;
         if (drives[i].bus == bus && drives[i].index == index)
-            return number;
+            return guest->iothread > 0 ? guest->iothread : number;
     }
     return 0;
 }
@@ -107,7 +107,7 @@ uint32_t compute_iothreads(const struct compute_guest *guest)
     const struct compute_drive *drives = compute_drives(guest->config, guest->arena, &count);
     uint32_t number = 0;
     for (size_t i = 0; i < count; i++)
-        number += wants_iothread(guest->config, &drives[i]);
+        number += compute_drive_wants_iothread(guest->config, &drives[i]);
     return number;
 }
 
@@ -182,11 +182,6 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     compute_xml_end(xml);
 }
 
-struct limit {
-    const char *name;
-    uint64_t value;
-};
-
 static uint64_t bytes_limit(bool has_bytes, int64_t bytes, bool has_mb, double mb)
 {
     if (has_mb && mb > 0 && mb < 1e12)
@@ -199,15 +194,17 @@ static uint64_t plain_limit(bool has, int64_t value)
     return has && value > 0 ? (uint64_t)value : 0;
 }
 
-static void disk_limits(const Atoll__Qemu__V1__Drive *d, struct compute_xml *xml)
+void compute_disk_limits(const Atoll__Qemu__V1__Drive *drive,
+                         struct compute_disk_limit ret_limits[COMPUTE_DISK_LIMITS])
 {
+    const Atoll__Qemu__V1__Drive *d = drive;
     uint64_t burst = bytes_limit(false, 0, d->has_mbps_max, d->mbps_max);
     uint64_t burst_rd = bytes_limit(false, 0, d->has_mbps_rd_max, d->mbps_rd_max);
     uint64_t burst_wr = bytes_limit(false, 0, d->has_mbps_wr_max, d->mbps_wr_max);
     uint64_t ops = plain_limit(d->has_iops_max, d->iops_max);
     uint64_t ops_rd = plain_limit(d->has_iops_rd_max, d->iops_rd_max);
     uint64_t ops_wr = plain_limit(d->has_iops_wr_max, d->iops_wr_max);
-    const struct limit limits[] = {
+    const struct compute_disk_limit limits[COMPUTE_DISK_LIMITS] = {
         {"total_bytes_sec", bytes_limit(d->has_bps, d->bps, d->has_mbps, d->mbps)},
         {"read_bytes_sec", bytes_limit(d->has_bps_rd, d->bps_rd, d->has_mbps_rd, d->mbps_rd)},
         {"write_bytes_sec", bytes_limit(d->has_bps_wr, d->bps_wr, d->has_mbps_wr, d->mbps_wr)},
@@ -231,6 +228,13 @@ static void disk_limits(const Atoll__Qemu__V1__Drive *d, struct compute_xml *xml
         {"write_iops_sec_max_length",
          ops_wr ? plain_limit(d->has_iops_wr_max_length, d->iops_wr_max_length) : 0},
     };
+    memcpy(ret_limits, limits, sizeof limits);
+}
+
+static void disk_limits(const Atoll__Qemu__V1__Drive *drive, struct compute_xml *xml)
+{
+    struct compute_disk_limit limits[COMPUTE_DISK_LIMITS];
+    compute_disk_limits(drive, limits);
     bool begun = false;
     for (size_t i = 0; i < ATL_COUNT(limits); i++) {
         if (limits[i].value == 0)
@@ -266,7 +270,7 @@ static void disk_address(const struct compute_guest *guest, const struct compute
         unit = item->index % 2;
     } else if (item->bus == COMPUTE_SATA) {
         controller = compute_is_q35(config) ? 1 : 0;
-    } else if (item->bus == COMPUTE_SCSI && scsi_single(config)) {
+    } else if (item->bus == COMPUTE_SCSI && compute_scsi_is_single(config)) {
         controller = item->index;
         unit = 0;
     } else if (item->bus == COMPUTE_SCSI && strcmp(scsi_model(config), "lsilogic") == 0) {
@@ -403,10 +407,10 @@ static void begin_controller(struct compute_xml *xml, const char *type, uint32_t
     compute_xml_attr(xml, "model", model);
 }
 
-static void scsi_controller(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml)
+void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml)
 {
     begin_controller(xml, "scsi", index, scsi_model(guest->config));
-    if (scsi_single(guest->config)) {
+    if (compute_scsi_is_single(guest->config)) {
         char name[16];
         (void)snprintf(name, sizeof name, "scsi%u", (unsigned int)index);
         const Atoll__Qemu__V1__Drive *drive = compute_drive_find(guest->config, name);
@@ -429,11 +433,11 @@ static void scsi_controller(const struct compute_guest *guest, uint32_t index, s
 static void scsi_controllers(const struct compute_guest *guest, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Config *config = guest->config;
-    uint32_t count = config->scsihw != NULL && scsi_virtio(config) && !scsi_single(config) ? 1 : 0;
+    uint32_t count = config->scsihw != NULL && scsi_virtio(config) && !compute_scsi_is_single(config) ? 1 : 0;
     for (size_t i = 0; i < config->n_scsi; i++) {
         uint32_t index = config->scsi[i]->index % 31;
         uint32_t need = 1;
-        if (scsi_single(config))
+        if (compute_scsi_is_single(config))
             need = index + 1;
         else if (strcmp(scsi_model(config), "lsilogic") == 0)
             need = index / LSI_UNITS + 1;
@@ -441,7 +445,7 @@ static void scsi_controllers(const struct compute_guest *guest, struct compute_x
             count = need;
     }
     for (uint32_t i = 0; i < count; i++)
-        scsi_controller(guest, i, xml);
+        compute_scsi_controller_xml(guest, i, xml);
 }
 
 void compute_xml_storage(const struct compute_guest *guest, struct compute_xml *xml)

@@ -65,6 +65,29 @@ uint32_t compute_domain_boot(const char *xml, const char *name)
     return 0;
 }
 
+uint32_t compute_domain_iothreads(const char *xml)
+{
+    const char *at = strstr(xml, "<iothreads>");
+    return at != NULL ? (uint32_t)strtoul(at + strlen("<iothreads>"), NULL, 10) : 0;
+}
+
+uint32_t compute_domain_free_iothread(const char *xml)
+{
+    char attribute[32];
+    for (uint32_t id = 1;; id++) {
+        (void)snprintf(attribute, sizeof attribute, " iothread='%" PRIu32 "'", id);
+        if (strstr(xml, attribute) == NULL)
+            return id;
+    }
+}
+
+bool compute_domain_has_controller(const char *xml, uint32_t index)
+{
+    char element[64];
+    (void)snprintf(element, sizeof element, "<controller type='scsi' index='%" PRIu32 "'", index);
+    return strstr(xml, element) != NULL;
+}
+
 uint64_t compute_domain_memory_mib(const char *xml)
 {
     static const char element[] = "<memory unit='KiB'>";

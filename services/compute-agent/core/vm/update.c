@@ -43,9 +43,10 @@ static const char *const immediate_names[] = {
 const char *compute_hot_to_text(enum compute_hot_kind kind)
 {
     static const char *const names[COMPUTE_HOT_KINDS] = {
-        "add disk",          "remove disk",       "change medium",     "add net",
-        "remove net",        "change net",        "change CPU limits", "add USB device",
-        "remove USB device", "change processors", "change memory",     "regenerate the drive"};
+        "add disk",           "remove disk",       "change medium",     "add net",
+        "remove net",         "change net",        "change CPU limits", "add USB device",
+        "remove USB device",  "change processors", "change memory",     "regenerate the drive",
+        "change disk limits", "change the tablet"};
     atl_assert(kind < COMPUTE_HOT_KINDS);
     return names[kind];
 }
@@ -280,9 +281,8 @@ static bool can_hotplug_drive(const Atoll__Qemu__V1__Config *config, const char 
     uint32_t index = 0;
     if (!compute_drive_name(name, &bus, &index) || !compute_hotplug_has(config, "disk"))
         return false;
-    /* With virtio-scsi-single, each new disk would need a new controller. */
-    return bus == COMPUTE_VIRTIO ||
-           (bus == COMPUTE_SCSI && config->scsihw != NULL && strcmp(config->scsihw, "virtio-scsi-pci") == 0);
+    return bus == COMPUTE_VIRTIO || (bus == COMPUTE_SCSI && config->scsihw != NULL &&
+                                     compute_list_has("virtio-scsi-pci,virtio-scsi-single", config->scsihw));
 }
 
 static const Atoll__Qemu__V1__Usb *find_usb(const Atoll__Qemu__V1__Config *config, const char *name)
@@ -327,6 +327,42 @@ static bool is_missing(const struct update *update, const char *name)
     return domain != NULL && can_hotplug(update->main, name) && !compute_domain_has(domain, name);
 }
 
+/* Returns a copy of the running configuration in which the drive has this value, but no I/O limits. */
+static Atoll__Qemu__V1__Config *without_limits(const struct update *update, const char *name,
+                                               const Atoll__Qemu__V1__Config *from)
+{
+    struct atl_arena *arena = update->file->arena;
+    Atoll__Qemu__V1__Config *copy = pb_qemu_config_new(arena);
+    const char *value = "";
+    char *rest = atl_arena_strdup(arena, compute_setting_get(from, name, arena));
+    for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
+        const size_t key = strcspn(item, "=:");
+        bool is_limit = item[key] == '=' && (strncmp(item, "bps", 3) == 0 || strncmp(item, "mbps", 4) == 0 ||
+                                             strncmp(item, "iops", 4) == 0);
+        if (!is_limit)
+            value = atl_arena_format(arena, "%s%s%s", value, value[0] != '\0' ? "," : "", item);
+    }
+    atl_message_merge(&atl_msg_qemu_v1_Config, &copy->base, &update->main->base, arena);
+    compute_setting_clear(copy, name);
+    return compute_setting_set(copy, name, value, arena, NULL) == ATL_OK ? copy : NULL;
+}
+
+static bool changes_only_limits(const struct update *update, const char *name)
+{
+    const Atoll__Qemu__V1__Config *before = without_limits(update, name, update->main);
+    const Atoll__Qemu__V1__Config *after = without_limits(update, name, update->change->set);
+    return before != NULL && after != NULL && compute_domain_same(before, after);
+}
+
+/* The tablet needs a USB controller, which cannot be plugged in. */
+static bool hot_tablet(const struct update *update, enum compute_hot_kind *ret_kind)
+{
+    const char *domain = update->change->domain;
+    *ret_kind = COMPUTE_HOT_TABLET;
+    return compute_hotplug_has(update->main, "usb") && domain != NULL &&
+           strstr(domain, "<controller type='usb' index='0' model='none'") == NULL;
+}
+
 /* Decides whether and how a drive change can be applied to the running guest. */
 static bool hot_drive(const struct update *update, const char *name, const Atoll__Qemu__V1__Drive *now,
                       enum compute_hot_kind *ret_kind)
@@ -337,7 +373,10 @@ static bool hot_drive(const struct update *update, const char *name, const Atoll
         *ret_kind = COMPUTE_HOT_MEDIUM;
         return true;
     }
-    if (!can_hotplug_drive(update->main, name) || (old != NULL && now != NULL))
+    *ret_kind = COMPUTE_HOT_DISK_LIMITS;
+    if (old != NULL && now != NULL)
+        return changes_only_limits(update, name);
+    if (!can_hotplug_drive(update->main, name))
         return false;
     *ret_kind = now != NULL ? COMPUTE_HOT_DISK_ADD : COMPUTE_HOT_DISK_REMOVE;
     return true;
@@ -394,6 +433,8 @@ static bool hot_kind(const struct update *update, const char *name, const Atoll_
         return hot_net(update, name, set != NULL ? find_net(set, name) : NULL, ret_kind);
     if (is_slot_of(name, "usb"))
         return hot_usb(update, name, set != NULL ? find_usb(set, name) : NULL, ret_kind);
+    if (strcmp(name, "tablet") == 0)
+        return hot_tablet(update, ret_kind);
     *ret_kind = COMPUTE_HOT_VCPUS;
     if (strcmp(name, "vcpus") == 0)
         return compute_hotplug_has(update->main, "cpu") &&
@@ -628,6 +669,23 @@ static enum atl_code check_next(const struct compute_file *file, bool sets_boot,
     return errors->count > before ? ATL_E_INVALID : compute_config_check(next, errors);
 }
 
+/* Returns the boot order with the CD drives that the change adds, or NULL if the order stays. */
+static const char *order_with_new_cds(const struct compute_file *file, const struct compute_change *change)
+{
+    const Atoll__Qemu__V1__Config *next = compute_config_next(file, file->arena);
+    if (change->set == NULL || change->set->boot != NULL || next->boot == NULL || next->boot->order == NULL)
+        return NULL;
+    const char *order = next->boot->order;
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(change->set, file->arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (compute_drive_is_cdrom(drives[i].drive) && !compute_drive_is_cloudinit(drives[i].drive) &&
+            !compute_setting_given(next, drives[i].name) && !compute_list_has(order, drives[i].name))
+            order =
+                atl_arena_format(file->arena, "%s%s%s", order, order[0] != '\0' ? ";" : "", drives[i].name);
+    return order != next->boot->order ? atl_arena_format(file->arena, "order=%s", order) : NULL;
+}
+
 /* before: the result of compute_cloudinit_settings() before the change, or NULL if it does not matter. */
 static void plan_cloudinit(struct update *update, const char *before)
 {
@@ -675,8 +733,11 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
     size_t count = 0;
     const struct compute_setting *settings =
         change->set != NULL ? compute_settings(change->set, file->arena, &count) : NULL;
+    const struct compute_setting boot = {"boot", order_with_new_cds(file, change)};
     for (size_t i = 0; i < count; i++)
         apply_setting(&update, &settings[i]);
+    if (boot.value != NULL)
+        apply_setting(&update, &boot);
     if (change->lock != NULL)
         file->main->state->lock = atl_arena_strdup(file->arena, change->lock);
     plan_cloudinit(&update, cloudinit);

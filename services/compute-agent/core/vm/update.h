@@ -33,6 +33,8 @@ enum compute_hot_kind {
     COMPUTE_HOT_VCPUS,
     COMPUTE_HOT_MEMORY,
     COMPUTE_HOT_CLOUDINIT, /* regenerate the drive; its name is "cloudinit" */
+    COMPUTE_HOT_DISK_LIMITS,
+    COMPUTE_HOT_TABLET,
     COMPUTE_HOT_KINDS,
 };
 

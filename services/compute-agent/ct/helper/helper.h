@@ -59,6 +59,9 @@ ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run(const char *root, const Atol
                                                     int keep_fd, compute_ct_sandbox_fn *fn, void *user,
                                                     struct atl_error *err);
 
+/* True if the guest has .pve-ignore.NAME beside the file NAME. Call it inside the sandbox. */
+bool compute_ct_file_is_ignored(const char *path);
+
 /*
  * Writes the guest's host name, network and login files. Call it inside the sandbox. Failing to set a
  * password or key is an error; other failures are only reported on stderr.

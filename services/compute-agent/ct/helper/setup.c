@@ -22,10 +22,20 @@ static bool replace_file(const struct compute_ct_file *file, const char *text)
     return atl_fs_replace(file->path, text, strlen(text), &options, NULL) == ATL_OK;
 }
 
+bool compute_ct_file_is_ignored(const char *path)
+{
+    const char *name = strrchr(path, '/') + 1;
+    ATL_FREE_AT_EXIT char *marker = atl_format("%.*s.pve-ignore.%s", (int)(name - path), path, name);
+    struct stat status;
+    return lstat(marker, &status) == 0;
+}
+
 static bool update_file(const Atoll__Lxc__V1__Setup *setup, const struct compute_ct_file *file,
                         struct atl_arena *arena)
 {
     size_t size = 0;
+    if (compute_ct_file_is_ignored(file->path))
+        return true;
     ATL_FREE_AT_EXIT char *old = compute_ct_file_read(file->path, COMPUTE_CT_FILE_BYTES, &size);
     if (old == NULL && file->only_existing)
         return true;
@@ -50,6 +60,7 @@ enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given, struct 
     Atoll__Lxc__V1__Setup probed = *given;
     const Atoll__Lxc__V1__Setup *setup = &probed;
     pb_lxc_setup_copy_network(&probed, &arena, compute_ct_setup_network(given->ostype, file_exists));
+    pb_lxc_setup_set_systemd(&probed, file_exists("/lib/systemd/system/container-getty@.service"));
     struct compute_ct_file files[COMPUTE_CT_FILES_MAX];
     size_t count = compute_ct_setup_files(setup, &arena, files);
     for (size_t i = 0; i < count; i++) {

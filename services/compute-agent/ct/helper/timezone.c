@@ -52,12 +52,12 @@ static bool set_localtime(const struct compute_ct_zone *zone)
 
 void compute_ct_zone_apply(const struct compute_ct_zone *zone)
 {
-    if (zone->name[0] == '\0')
+    if (zone->name[0] == '\0' || compute_ct_file_is_ignored("/etc/localtime"))
         return;
     ATL_FREE_AT_EXIT char *line = atl_format("%s\n", zone->name);
     const struct atl_fs_replace_options options = {.temporary = "/etc/timezone.atoll-new", .mode = 0644};
     if (!set_localtime(zone) ||
-        (access("/etc/timezone", F_OK) == 0 &&
+        (access("/etc/timezone", F_OK) == 0 && !compute_ct_file_is_ignored("/etc/timezone") &&
          atl_fs_replace("/etc/timezone", line, strlen(line), &options, NULL) != ATL_OK))
         (void)fprintf(stderr, "<4>cannot set the time zone '%s': %s\n", zone->name, strerror(errno));
 }

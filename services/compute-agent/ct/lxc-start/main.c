@@ -10,6 +10,9 @@
  *
  * liblxc runs the program with `--rate INTERFACE BYTES_PER_SECOND` when it creates or removes an interface.
  *
+ * It runs `--stopped FOLDER` when the container has stopped. `--hotplug SPEC_FILE` changes a running
+ * container.
+ *
  * Writes FOLDER/run ("init PID START\nmonitor PID START\n") and prints the same text. On failure, prints one
  * line on stderr and exits with 1.
  */
@@ -41,6 +44,10 @@ static enum atl_code setup_inside(void *user, struct atl_error *err)
 
 static enum atl_code prepare_root(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err)
 {
+    for (size_t i = 0; i < spec->n_bind; i++)
+        if (access(spec->bind[i]->source, F_OK) != 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s: %s %s", spec->bind[i]->slot, spec->bind[i]->source,
+                            errno == ENOENT ? "does not exist" : "is not accessible");
     enum atl_code code = compute_ct_mounts_isolate(err);
     if (code == ATL_OK)
         code = compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err);
@@ -73,6 +80,20 @@ static void log_cause(const char *folder, char *text, size_t size)
     }
 }
 
+/* newuidmap and newgidmap say "uid range [1000-1001) -> [1000-1001) not allowed". */
+static void explain_id_range(char *cause, size_t size)
+{
+    const char *range = strstr(cause, "id range [");
+    unsigned int first = 0;
+    unsigned int end = 0;
+    if (range == NULL || range == cause ||
+        sscanf(range, "id range [%*u-%*u) -> [%10u-%10u)", &first, &end) != 2)
+        return;
+    (void)snprintf(cause, size,
+                   "lxc.idmap: root may not map these host ids; add the line 'root:%u:%u' to /etc/sub%cid",
+                   first, end - first, range[-1]);
+}
+
 static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pid_t *ret_init,
                                        struct atl_error *err)
 {
@@ -87,6 +108,7 @@ static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pi
         (void)lxc_container_put(container); /* the program ends anyway */
         return ATL_E_STATE;
     }
+    compute_ct_add_extras(spec, container);
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char **arguments = atl_arena_array(&arena, char *, spec->n_argument + 1);
     for (size_t i = 0; i < spec->n_argument; i++)
@@ -94,6 +116,7 @@ static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pi
     if (!container->start(container, 0, spec->n_argument > 0 ? arguments : NULL)) {
         char cause[256];
         log_cause(spec->folder, cause, sizeof cause);
+        explain_id_range(cause, sizeof cause);
         (void)lxc_container_put(container); /* the program ends anyway */
         return atl_fail(err, ATL_E_STATE, NULL, "startup for container '%s' failed%s%s", spec->name,
                         cause[0] != '\0' ? ": " : "", cause);
@@ -142,6 +165,19 @@ static enum atl_code start_from_file(const char *path, struct atl_error *err)
     return code;
 }
 
+static enum atl_code hotplug_from_file(const char *path, struct atl_error *err)
+{
+    size_t size = 0;
+    ATL_FREE_AT_EXIT uint8_t *bytes = compute_ct_file_read(path, COMPUTE_CT_SPEC_BYTES_MAX, &size);
+    Atoll__Lxc__V1__HotplugSpec *spec =
+        bytes != NULL ? atoll__lxc__v1__hotplug_spec__unpack(NULL, size, bytes) : NULL;
+    if (spec == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid hotplug specification", path);
+    enum atl_code code = compute_ct_hotplug(spec, err);
+    atoll__lxc__v1__hotplug_spec__free_unpacked(spec, NULL);
+    return code;
+}
+
 /* Only the agent's own worker can run a hook script, because it needs the bus to find the snippet. */
 static void pass_hooked_task_to_agent(char **argv)
 {
@@ -170,6 +206,13 @@ int main(int argc, char **argv)
     }
     if (argc == 3 && strcmp(argv[1], "--dhcp6") == 0)
         compute_ct_dhcp6_main(argv[2]);
+    if (argc >= 3 && strcmp(argv[1], "--stopped") == 0)
+        return compute_ct_may_reboot(argv[2]) ? 0 : 1;
+    if (argc == 3 && strcmp(argv[1], "--hotplug") == 0) {
+        const bool has_failed = hotplug_from_file(argv[2], &error) != ATL_OK;
+        (void)fprintf(stderr, "%s\n", has_failed ? error.text : "");
+        _exit(has_failed); /* the sanitizers cannot run in the container's mount namespace */
+    }
     bool sets_rate = argc >= 4 && strcmp(argv[1], "--rate") == 0; /* liblxc appends further arguments */
     if (argc != 2 && !sets_rate) {
         (void)fprintf(stderr, "usage: atoll-lxc-start SPEC_FILE\n");

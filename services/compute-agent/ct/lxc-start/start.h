@@ -61,6 +61,20 @@ struct lxc_container;
 ATL_MUST_CHECK enum atl_code compute_ct_pass_devices(const Atoll__Lxc__V1__StartSpec *spec,
                                                      struct lxc_container *container, struct atl_error *err);
 
+/* False if lxcfs does not answer. Then a container sees the host's figures in /proc. */
+bool compute_ct_has_lxcfs(void);
+/* Adds the mounts of lxcfs and the hook for a reboot to the container's settings. */
+void compute_ct_add_extras(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container);
+/*
+ * liblxc's hook after a stop. It returns false to turn a reboot into a stop if the settings have changed
+ * since the start; see compute_ct_note_change().
+ */
+bool compute_ct_may_reboot(const char *folder);
+
+/* Changes a running container. The process is in other namespaces afterwards. */
+ATL_MUST_CHECK enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec,
+                                                struct atl_error *err);
+
 /* Limits both directions of an interface "vethIDiN". With 0, removes what would outlive the interface. */
 ATL_MUST_CHECK enum atl_code compute_ct_set_rate(const char *interface, uint64_t bytes_s,
                                                  struct atl_error *err);

@@ -105,6 +105,8 @@ static enum atl_code unpack_from_file(const char *path, struct atl_error *err)
     ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);
     if (code == ATL_OK)
         code = compute_ct_sandbox_run(root, spec->map, unpack_op.fd, unpack_in_sandbox, &unpack_op, err);
+    if (code == ATL_OK)
+        code = compute_ct_renew_host_keys(spec, root, err);
     if (unpack_op.fd >= 0)
         (void)close(unpack_op.fd); /* read-only */
     atoll__lxc__v1__unpack_spec__free_unpacked(spec, NULL);

@@ -1,0 +1,216 @@
+/* Changes an interface, adds a mount point or sets the host name of a running container. */
+#include <errno.h>
+#include <fcntl.h>
+#include <net/if.h>
+#include <sched.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/fsuid.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ct/helper/helper.h"
+#include "ct/lxc-start/start.h"
+#include "io/fs.h"
+
+static int open_namespace(pid_t pid, const char *kind)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/%d/ns/%s", (int)pid, kind);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+static enum atl_code enter_namespace(int fd, struct atl_error *err)
+{
+    if (fd < 0 || setns(fd, 0) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot enter the container: %s", strerror(errno));
+    return ATL_OK;
+}
+
+/* --- interfaces --- */
+
+__attribute__((format(printf, 2, 3))) static bool run_command(struct atl_error *err, const char *format, ...)
+{
+    char line[512];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof line, format, args); /* names and addresses are short */
+    va_end(args);
+    return compute_ct_run_line(line, err);
+}
+
+static bool is_same(const char *one, const char *other)
+{
+    return strcasecmp(one != NULL ? one : "", other != NULL ? other : "") == 0;
+}
+
+static bool is_address(const char *ip)
+{
+    return ip != NULL && strchr(ip, '/') != NULL;
+}
+
+/* Without a setting, an interface has the MTU of its bridge. */
+static int mtu_of(const Atoll__Lxc__V1__Net *net)
+{
+    struct ifreq request = {0};
+    if (net->has_mtu)
+        return (int)net->mtu;
+    ATL_CLOSE_AT_EXIT int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is_known = net->bridge != NULL && atl_copy(request.ifr_name, sizeof request.ifr_name, net->bridge) &&
+                    ioctl(fd, SIOCGIFMTU, &request) == 0;
+    return is_known ? request.ifr_mtu : 1500;
+}
+
+static bool remove_interface(const char *veth, struct atl_error *err)
+{
+    return compute_ct_set_rate(veth, 0, err) == ATL_OK &&
+           (if_nametoindex(veth) == 0 || run_command(err, "ip link delete dev %s", veth));
+}
+
+static bool connect_interface(const char *veth, const Atoll__Lxc__V1__Net *net, struct atl_error *err)
+{
+    (void)run_command(NULL, "tc qdisc delete dev %s root", veth); /* only a limited interface has them */
+    (void)run_command(NULL, "tc qdisc delete dev %s ingress", veth);
+    if (compute_ct_set_rate(veth, net->has_rate ? (uint64_t)(net->rate * 1024 * 1024) : 0, err) != ATL_OK)
+        return false;
+    if (net->bridge == NULL || net->link_down)
+        return run_command(err, "ip link set dev %s mtu %d nomaster %s", veth, mtu_of(net),
+                           net->link_down ? "down" : "up");
+    return run_command(err, "ip link set dev %s mtu %d master %s up", veth, mtu_of(net), net->bridge);
+}
+
+/* One address family of an interface, before and after. */
+struct addressing {
+    const char *family;
+    const char *old_ip;
+    const char *old_gw;
+    const char *ip;
+    const char *gw;
+};
+
+static bool set_address(const char *name, const struct addressing *change, struct atl_error *err)
+{
+    const char *family = change->family;
+    if (is_same(change->old_ip, change->ip) && is_same(change->old_gw, change->gw))
+        return true;
+    if (change->old_gw != NULL) /* the guest may have removed both itself */
+        (void)run_command(NULL, "ip %s route delete default via %s dev %s", family, change->old_gw, name);
+    if (is_address(change->old_ip) && !is_same(change->old_ip, change->ip))
+        (void)run_command(NULL, "ip %s address delete %s dev %s", family, change->old_ip, name);
+    if (!is_address(change->ip))
+        return true;
+    return run_command(err, "ip %s address replace %s dev %s", family, change->ip, name) &&
+           (change->gw == NULL ||
+            run_command(err, "ip %s route replace default via %s dev %s onlink", family, change->gw, name));
+}
+
+static enum atl_code change_interface(const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
+{
+    static const Atoll__Lxc__V1__Net none = ATOLL__LXC__V1__NET__INIT;
+    const Atoll__Lxc__V1__Net *net = spec->new_net;
+    const Atoll__Lxc__V1__Net *old = spec->old_net;
+    const bool stays = net != NULL && old != NULL && strcmp(old->name, net->name) == 0 &&
+                       is_same(old->hwaddr, net->hwaddr) && if_nametoindex(spec->veth) != 0;
+    if (!stays && !remove_interface(spec->veth, err))
+        return ATL_E_IO;
+    if (net == NULL)
+        return ATL_OK;
+    if (!stays && !run_command(err, "ip link add name %s type veth peer name %s%s%s netns %d", spec->veth,
+                               net->name, net->hwaddr != NULL ? " address " : "",
+                               net->hwaddr != NULL ? net->hwaddr : "", spec->init))
+        return ATL_E_IO;
+    const int mtu = mtu_of(net);
+    ATL_CLOSE_AT_EXIT int network = open_namespace(spec->init, "net");
+    if (!connect_interface(spec->veth, net, err) || enter_namespace(network, err) != ATL_OK)
+        return ATL_E_IO;
+    old = stays ? old : &none;
+    const struct addressing v4 = {"-4", old->ip, old->gw, net->ip, net->gw};
+    const struct addressing v6 = {"-6", old->ip6, old->gw6, net->ip6, net->gw6};
+    const bool is_set = run_command(err, "ip link set dev %s mtu %d%s", net->name, mtu, stays ? "" : " up") &&
+                        set_address(net->name, &v4, err) && set_address(net->name, &v6, err);
+    return is_set ? ATL_OK : ATL_E_IO;
+}
+
+/* --- mount points --- */
+
+/* Opens the folder and creates what is missing. It follows no link, because the guest controls the path. */
+static int create_folder(const char *path)
+{
+    ATL_FREE_AT_EXIT char *names = atl_strdup(path + 1);
+    ATL_CLOSE_AT_EXIT int folder = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    for (char *rest = names; folder >= 0 && rest != NULL;) {
+        const char *name = strsep(&rest, "/");
+        ATL_CLOSE_AT_EXIT int parent = folder;
+        (void)mkdirat(parent, name, 0755); /* openat() reports a failure */
+        folder = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    }
+    return ATL_STEAL_FD(folder);
+}
+
+/* Call it in the monitor's mount namespace, where resizes and snapshots expect the volume. */
+static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int guest_mounts,
+                               struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *staged = atl_format("%s/%s", spec->folder, spec->mount->slot);
+    (void)umount2(staged, MNT_DETACH); /* left by an attempt that failed */
+    enum atl_code code = compute_ct_mount_volumes(spec->folder, &spec->mount, 1, spec->map, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int own_mounts = open_namespace(getpid(), "mnt");
+    ATL_CLOSE_AT_EXIT int tree = open_tree(AT_FDCWD, staged, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    code = enter_namespace(guest_mounts, err);
+    (void)setfsgid(spec->map != NULL ? spec->map->first : 0); /* they return the former ids */
+    (void)setfsuid(spec->map != NULL ? spec->map->first : 0);
+    ATL_CLOSE_AT_EXIT int target = code == ATL_OK ? create_folder(spec->target) : -1;
+    (void)setfsuid(0);
+    (void)setfsgid(0);
+    if (code == ATL_OK &&
+        (tree < 0 || target < 0 ||
+         move_mount(tree, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0))
+        code = atl_fail(err, ATL_E_IO, NULL, "cannot mount on '%s': %s", spec->target, strerror(errno));
+    if (code != ATL_OK && setns(own_mounts, 0) == 0)
+        (void)umount2(staged, MNT_DETACH); /* frees the loop device */
+    return code;
+}
+
+/* --- the whole change --- */
+
+static enum atl_code set_hostname(const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
+{
+    struct stat own;
+    struct stat guest;
+    ATL_CLOSE_AT_EXIT int names = open_namespace(spec->init, "uts");
+    if (names >= 0 && fstat(names, &guest) == 0 && stat("/proc/self/ns/uts", &own) == 0 &&
+        own.st_ino == guest.st_ino)
+        return atl_fail(err, ATL_E_STATE, NULL, "the container shares the host's name");
+    enum atl_code code = enter_namespace(names, err);
+    if (code == ATL_OK && sethostname(spec->hostname, strlen(spec->hostname)) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot set the host name: %s", strerror(errno));
+    return code;
+}
+
+static enum atl_code write_files(void *user, struct atl_error *err)
+{
+    return compute_ct_setup_apply(user, err);
+}
+
+enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int monitor_mounts = open_namespace(spec->monitor, "mnt");
+    ATL_CLOSE_AT_EXIT int guest_mounts = open_namespace(spec->init, "mnt");
+    enum atl_code code = spec->veth != NULL ? change_interface(spec, err) : ATL_OK;
+    if (code == ATL_OK && spec->hostname != NULL)
+        code = set_hostname(spec, err);
+    if (code == ATL_OK)
+        code = enter_namespace(monitor_mounts, err);
+    if (code == ATL_OK && spec->mount != NULL)
+        return add_mount(spec, guest_mounts, err);
+    if (code != ATL_OK || spec->setup == NULL)
+        return code;
+    ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);
+    return compute_ct_sandbox_run(root, spec->map, -1, write_files, spec->setup, err);
+}

@@ -1,0 +1,108 @@
+/* The task that applies pending changes to a running container. A change that fails stays pending. */
+#include <string.h>
+
+#include "atoll/lxc/v1/helper.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "core/ct/hotplug.h"
+#include "ct/ct.h"
+#include "ct/journal.h"
+
+static enum atl_code describe_mount(struct compute_ct_task *worker, const struct compute_ct_plan *plan,
+                                    const char *slot, Atoll__Lxc__V1__HotplugSpec *spec,
+                                    struct atl_error *err)
+{
+    size_t at = 0;
+    while (strcmp(plan->mounts[at].slot, slot) != 0) /* the plan has every mount point */
+        at++;
+    spec->target = atl_arena_strdup(&worker->arena, plan->mounts[at].target);
+    return compute_ct_task_mount(worker, &plan->mounts[at], &spec->mount, err);
+}
+
+/* worker->doc already has the change. */
+static enum atl_code plug(struct compute_ct_task *worker, const struct compute_ct_plug *change,
+                          struct atl_error *err)
+{
+    const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
+    Atoll__Lxc__V1__HotplugSpec spec = pb_lxc_hotplug_spec();
+    const struct atl_line *raw = NULL;
+    const size_t raw_count = compute_ct_doc_raw(&worker->doc, &raw);
+    struct compute_ct_host_info host_info;
+    struct compute_ct_plan plan;
+    compute_ct_task_host_info(worker, config, &host_info);
+    enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err);
+    if (code != ATL_OK)
+        return code;
+    spec.map = compute_ct_map_build(config, raw, raw_count, &host_info, &worker->arena);
+    if (!plan.mounts[0].ro)
+        spec.setup = compute_ct_setup_build(config, worker->vmid,
+                                            compute_read_optional_file("/etc/resolv.conf", &worker->arena),
+                                            &worker->arena);
+    if (change->old_net != NULL || change->new_net != NULL) {
+        spec.veth = compute_ct_veth(worker->vmid, change->index, &worker->arena);
+        spec.old_net = change->old_net;
+        spec.new_net = change->new_net;
+        code = change->new_net != NULL ? compute_ct_check_bridges(config, err) : ATL_OK;
+    } else if (strcmp(change->name, "hostname") == 0) {
+        spec.hostname = config->hostname;
+    } else {
+        code = describe_mount(worker, &plan, change->name, &spec, err);
+    }
+    return code == ATL_OK ? worker->driver->hotplug(&worker->host, worker->vmid, &spec, err) : code;
+}
+
+static bool begins_dhcp(const struct compute_ct_plug *change)
+{
+    const char *old = change->old_net != NULL ? change->old_net->ip : NULL;
+    const char *ip = change->new_net != NULL ? change->new_net->ip : NULL;
+    return ip != NULL && strcmp(ip, "dhcp") == 0 && (old == NULL || strcmp(old, "dhcp") != 0);
+}
+
+/* Another request may have changed the file meanwhile. Its own task then applies the rest. */
+static enum atl_code record_change(struct compute_ct_task *worker, const char *name, const char *value,
+                                   struct atl_error *err)
+{
+    enum atl_code code = compute_ct_write_config(worker, err);
+    for (int tries = 0; code == ATL_E_CONFLICT && tries < 10; tries++) {
+        code = compute_ct_read_config(worker, err);
+        if (code != ATL_OK)
+            return code;
+        const char *wanted = atl_message_text(
+            &atl_msg_lxc_v1_Config, &compute_ct_doc_desired(&worker->doc)->base, name, &worker->arena);
+        if (strcmp(wanted != NULL ? wanted : "", value != NULL ? value : "") != 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s was changed again meanwhile", name);
+        compute_ct_doc_apply_one(&worker->doc, name);
+        code = compute_ct_write_config(worker, err);
+    }
+    return code;
+}
+
+enum atl_code compute_ct_task_hotplug(struct atl_task *task, const uint8_t *spec, size_t size,
+                                      struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    struct atl_error first = {0};
+    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
+    if (code == ATL_OK)
+        code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
+    if (code != ATL_OK || !compute_ct_task_is_running(&worker, worker.vmid))
+        return code;
+    for (const struct compute_ct_plug *change = compute_ct_plan_hotplug(&worker.doc);
+         code == ATL_OK && change->name != NULL; change++) {
+        struct atl_error error = {0};
+        compute_ct_doc_apply_one(&worker.doc, change->name);
+        if (plug(&worker, change, &error) != ATL_OK) {
+            if (first.code == ATL_OK)
+                (void)atl_fail(&first, ATL_E_STATE, NULL, "%s stays pending: %s", change->name, error.text);
+            code = compute_ct_read_config(&worker, err);
+            continue;
+        }
+        atl_task_log(task, "%s: applied%s", change->name,
+                     begins_dhcp(change) ? "; the guest must start its DHCP client, for example with ifup"
+                                         : "");
+        code = record_change(&worker, change->name,
+                             atl_message_text(&atl_msg_lxc_v1_Config, &worker.doc.now->config->base,
+                                              change->name, &worker.arena),
+                             err);
+    }
+    return code == ATL_OK && first.code != ATL_OK ? atl_fail(err, first.code, NULL, "%s", first.text) : code;
+}
