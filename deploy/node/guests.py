@@ -27,7 +27,8 @@ def make_storage(rest, node, _steps):
         return "already exists"
     path = os.path.join(node.state_dir, "local")
     os.makedirs(path, exist_ok=True)
-    rest.post("/storage", storage=STORAGE, type="dir", path=path, content="images,rootdir,iso,vztmpl,import,backup,snippets")
+    rest.post("/storage", storage=STORAGE, type="dir", path=path, format="qcow2",
+              content="images,rootdir,iso,vztmpl,import,backup,snippets")
     return f"type dir, {path}"
 
 

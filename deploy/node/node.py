@@ -16,6 +16,7 @@ import supervisor
 from supervisor import wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
+LXCFS = "/var/lib/lxcfs"
 
 
 BRIDGE = """# Guests: a private network behind NAT, addresses by DHCP.
@@ -66,6 +67,7 @@ class Node:
         self.environment = options.get("environment", {})
         self.port = options.get("port", 8006)
         self.host_libvirt = options.get("host_libvirt")  # None: detect
+        self.lxcfs = options.get("lxcfs", not self.isolated)
         self.libvirt_cache = options.get("libvirt_cache", os.path.join(state_dir, "libvirt-cache"))
         self.private = os.path.join(run_dir, "private")
         self.service_dir = os.path.join(run_dir, "sv")
@@ -176,6 +178,11 @@ class Node:
         daemons.write(self)
         if self.wants_own_libvirtd():
             libvirtd.write(self)
+        if self.lxcfs and os.path.exists("/usr/bin/lxcfs") and not os.path.ismount(LXCFS):
+            os.makedirs(LXCFS, exist_ok=True)
+            supervisor.write_service(os.path.join(self.service_dir, "lxcfs"), "the files in /proc of containers",
+                                     ["/usr/bin/lxcfs", "-f", "-p", os.path.join(self.private, "lxcfs.pid"), LXCFS],
+                                     os.path.join(self.log_dir, "lxcfs"))
 
     def wants_own_libvirtd(self):
         if self.host_libvirt is not None:

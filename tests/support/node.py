@@ -116,6 +116,7 @@ class NodeEnv:
     def set_up_storage(self) -> None:
         guests.make_images(self.node, self.quiet)
         guests.make_storage(self.rest, self.node, self.quiet)
+        self.rest.put("/storage/local", format="raw")  # the default of other storages; a test names qcow2 where it needs it
         guests.upload_disk(self.rest, self.node, self.quiet)
         guests.upload_template(self.rest, self.node, self.quiet)
 

@@ -105,7 +105,8 @@ void compute_vm_find_models(struct compute_vm_task *worker, const Atoll__Qemu__V
         machine->device_help = read_help(worker, "-device");
     if (cpu == NULL)
         return;
-    machine->bypasses_cpu_map = cpu->cputype != NULL && !libvirt_has_model(cpu->cputype, &worker->arena);
+    machine->bypasses_cpu_map = cpu->cputype != NULL && strpbrk(cpu->cputype, " \t\r\n\\/=") == NULL &&
+                                !libvirt_has_model(cpu->cputype, &worker->arena);
     (void)atl_fs_read_text("/proc/cpuinfo", info, sizeof info,
                            &(const struct atl_fs_read_options){.truncate = true}, NULL);
     machine->is_amd = strstr(info, "AuthenticAMD") != NULL || strstr(info, "HygonGenuine") != NULL;

@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""A tenant reaches neither the host nor the data of other tenants, whichever way a setting or an id comes in."""
+import os
+import unittest
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import support_path  # noqa: F401
+from support.deploy import guests
+from support.node import NodeEnv
+from support.rest import ApiError, Rest, TaskError
+from support.wait import wait_for_api
+
+PASSWORD = "a password of tests"
+TEMPLATE = f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"
+# Settings that reach the host, or a network or storage that the tenant lacks.
+SETTINGS = {
+    "qemu": {"args": "-nographic", "affinity": "0", "hugepages": "2", "ivshmem": "size=1", "serial1": "/dev/ttyS0",
+             "rng0": "source=/dev/hwrng", "usb0": "host=1234:5678", "hostpci0": "0000:01:00.0", "vmstatestorage": "private",
+             "ide3": "/etc/hostname,media=cdrom", "net1": "virtio,bridge=private0"},
+    "lxc": {"mp1": "/etc,mp=/mnt", "dev0": "/dev/null", "features": "keyctl=1", "net1": "name=eth1,bridge=private0"},
+}
+NEW = {"qemu": {"memory": 64, "scsi0": "local:0.001,format=qcow2"},
+       "lxc": {"ostemplate": TEMPLATE, "rootfs": "local:0", "ostype": "unmanaged", "unprivileged": 1}}
+GUEST = {"qemu": 100, "lxc": 101}
+COPY = 110
+
+
+class Tenants(unittest.TestCase):
+    env: NodeEnv
+    admin: Rest
+    ann: Rest
+    bob: Rest
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.env = env = NodeEnv()
+        cls.addClassCleanup(env.stop)
+        cls.admin = env.rest
+        env.set_up_storage()
+        cls.admin.post("/storage", storage="private", type="dir", path=os.path.join(env.folder, "private"), content="images")
+        cls.ann, cls.bob = cls.add_tenant("ann"), cls.add_tenant("bob")
+        for kind, vmid in GUEST.items():
+            cls.ann.wait(cls.ann.post(env.path(kind), vmid=vmid, pool="ann", **NEW[kind]))
+
+    @classmethod
+    def add_tenant(cls, name: str) -> Rest:
+        user = f"{name}@pve"
+        cls.admin.post("/access/users", userid=user, password=PASSWORD)
+        cls.admin.post("/pools", poolid=name)
+        for path, role in ((f"/pool/{name}", "PVEVMAdmin"), ("/storage/local", "PVEDatastoreUser"),
+                           ("/sdn/zones/localnetwork/vmbr0", "PVESDNUser")):
+            cls.admin.put("/access/acl", path=path, users=user, roles=role)
+        rest = Rest(cls.env.node.url, cls.env.ca)
+        rest.login(user, PASSWORD)
+        return rest
+
+    def run_task(self, rest: Rest, verb: str, *path: object, **params: Any) -> None:
+        answer = getattr(rest, verb)(self.env.path(*path), **params)
+        if answer:
+            rest.wait(answer)
+
+    def back_up(self, vmid: int) -> str:
+        """Returns the guest's only backup."""
+        for row in self.backups(vmid):
+            self.run_task(self.admin, "delete", "storage/local/content", row.replace("/", "%2F"))
+        self.run_task(self.admin, "post", "vzdump", vmid=vmid, storage="local")
+        return self.backups(vmid)[0]
+
+    def backups(self, vmid: int) -> list[str]:
+        return [row["volid"] for row in self.admin.get(self.env.path("storage/local/content"), content="backup", vmid=vmid)]
+
+    def denied(self, call: Callable[[], object]) -> None:
+        with self.assertRaises(ApiError) as caught:
+            call()
+        self.assertEqual(caught.exception.status, 403, caught.exception)
+
+    def ways_in(self, kind: str, name: str, value: str) -> Iterator[tuple[str, Callable[[], None]]]:
+        """Prepares each way by which Ann could give one of her guests the setting, and yields her request."""
+        vmid, ann = GUEST[kind], self.ann
+        source = {"archive": ""} if kind == "qemu" else {"ostemplate": "", "restore": 1}
+        yield "create", lambda: self.run_task(ann, "post", kind, vmid=COPY, pool="ann", **NEW[kind], **{name: value})
+        yield "set", lambda: self.run_task(ann, "put", kind, vmid, "config", **{name: value})
+        source[next(iter(source))] = self.back_up(vmid)
+        yield "restore with the setting", lambda: self.run_task(ann, "post", kind, vmid=vmid, force=1, **source, **{name: value})
+        self.run_task(self.admin, "put", kind, vmid, "config", **{name: value})
+        yield "clone", lambda: self.run_task(ann, "post", kind, vmid, "clone", newid=COPY, pool="ann", full=1)
+        self.run_task(self.admin, "post", kind, vmid, "snapshot", snapname="with")
+        source[next(iter(source))] = self.back_up(vmid)
+        self.run_task(self.admin, "put", kind, vmid, "config", delete=name)
+        yield "clone of a snapshot", lambda: self.run_task(ann, "post", kind, vmid, "clone", newid=COPY, pool="ann", full=1,
+                                                           snapname="with")
+        yield "rollback", lambda: self.run_task(ann, "post", kind, vmid, "snapshot/with/rollback")
+        yield "restore", lambda: self.run_task(ann, "post", kind, vmid=vmid, force=1, storage="local", **source)
+        yield "restore as new", lambda: self.run_task(ann, "post", kind, vmid=COPY, pool="ann", storage="local", **source)
+        self.run_task(self.admin, "delete", kind, vmid, "snapshot/with")
+
+    def test_no_way_in_gives_a_setting_that_needs_more_privileges(self) -> None:
+        for kind, settings in SETTINGS.items():
+            for name, value in settings.items():
+                for way, request in self.ways_in(kind, name, value):
+                    with self.subTest(kind=kind, setting=name, way=way):
+                        self.denied(request)
+                self.assertNotIn(name, self.admin.get(self.env.path(kind, GUEST[kind], "config")))
+        self.assertEqual(self.admin.get("/cluster/nextid", vmid=COPY), str(COPY))
+
+    def test_a_tenant_keeps_but_cannot_drop_what_an_administrator_has_set(self) -> None:
+        self.run_task(self.admin, "put", "qemu/100/config", args="-nographic")
+        self.addCleanup(self.run_task, self.admin, "put", "qemu/100/config", delete="args")
+        self.run_task(self.ann, "put", "qemu/100/config", args="-nographic", cores=2)
+        self.denied(lambda: self.run_task(self.ann, "put", "qemu/100/config", delete="args"))
+        self.run_task(self.ann, "post", "qemu", vmid=100, force=1, archive=self.back_up(100))
+        self.assertEqual(self.admin.get(self.env.path("qemu/100/config"))["args"], "-nographic")
+
+    def test_a_privileged_container_needs_an_administrator(self) -> None:
+        self.denied(lambda: self.run_task(self.ann, "post", "lxc", vmid=COPY, pool="ann", **{**NEW["lxc"], "unprivileged": 0}))
+        self.denied(lambda: self.run_task(self.ann, "post", "lxc", vmid=101, force=1, restore=1, unprivileged=0,
+                                          ostemplate=self.back_up(101)))
+
+    def test_the_id_of_a_deleted_guest_stays_with_its_owner_while_its_backups_exist(self) -> None:
+        vmid = int(self.admin.get("/cluster/nextid"))
+        self.run_task(self.ann, "post", "qemu", vmid=vmid, pool="ann", **NEW["qemu"])
+        archive = self.back_up(vmid)
+        self.run_task(self.ann, "delete", "qemu", vmid)
+        self.assertNotEqual(int(self.admin.get("/cluster/nextid")), vmid)
+        self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=vmid, pool="bob"))
+        self.run_task(self.admin, "post", "qemu", vmid=vmid, **NEW["qemu"])
+        wait_for_api("the next second", 10, lambda: self.run_task(self.admin, "post", "vzdump", vmid=vmid, storage="local",
+                                                                  **{"prune-backups": "keep-last=1"}) is None)
+        self.assertIn(archive, self.backups(vmid))
+
+    def test_the_id_of_a_guest_without_remains_is_free_at_once(self) -> None:
+        self.run_task(self.ann, "post", "qemu", vmid=150, pool="ann", **NEW["qemu"])
+        self.run_task(self.ann, "delete", "qemu", 150)
+        self.run_task(self.bob, "post", "qemu", vmid=150, pool="bob")
+
+    def test_a_storage_on_any_path_needs_an_administrator(self) -> None:
+        self.admin.put("/access/acl", path="/storage", users="bob@pve", roles="PVEDatastoreAdmin")
+        self.addCleanup(self.admin.put, "/access/acl", path="/storage", users="bob@pve", roles="PVEDatastoreAdmin", delete=1)
+        self.denied(lambda: self.bob.post("/storage", storage="etc", type="dir", path=os.path.join(self.env.folder, "etc")))
+        self.denied(lambda: self.bob.put("/storage/private", **{"content-dirs": "images=other"}))
+
+    def test_tokens_share_the_consoles_of_their_user(self) -> None:
+        self.run_task(self.ann, "post", "lxc/101/status/start")
+        self.addCleanup(self.run_task, self.ann, "post", "lxc/101/status/stop")
+        token = self.admin.post("/access/users/ann@pve/token/more", privsep=0)
+        other = Rest(self.env.node.url, self.env.ca, f"{token['full-tokenid']}={token['value']}")
+        with self.assertRaisesRegex(ApiError, "already has"):
+            for _ in range(100):
+                self.ann.post(self.env.path("lxc/101/termproxy"))
+        self.assertRaisesRegex(ApiError, "already has", other.post, self.env.path("lxc/101/termproxy"))
+        self.assertIn("ticket", self.admin.post(self.env.path("lxc/101/termproxy")))
+
+    def test_a_finished_task_keeps_no_password(self) -> None:
+        self.run_task(self.ann, "post", "lxc", vmid=160, pool="ann", password="only-for-this-test", **NEW["lxc"])
+
+        def holders() -> list[Path]:
+            return [file for file in Path(self.env.node.state_dir, "tasks").rglob("spec*") if b"only-for-this-test" in file.read_bytes()]
+        wait_for_api("the password to be gone", 60, lambda: not holders())
+
+    def test_a_template_that_does_not_fit_fails_the_creation(self) -> None:
+        folder = Path(self.env.folder, "large")
+        folder.mkdir()
+        (folder / "data").write_bytes(os.urandom(12 << 20))
+        self.env.run("tar", "-C", str(folder), "-czf", f"{folder}.tar.gz", ".")
+        self.admin.wait(self.admin.upload(self.env.name, "local", "vztmpl", f"{folder}.tar.gz", lambda *_: None))
+        with self.assertRaisesRegex(TaskError, "space|too small|fit"):
+            self.run_task(self.admin, "post", "lxc", vmid=170, **{**NEW["lxc"], "ostemplate": "local:vztmpl/large.tar.gz",
+                                                                  "rootfs": "local:0.0078125"})
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2, warnings="ignore")

@@ -1,0 +1,250 @@
+"""The operations in a guest's life. Each returns the model after it, or None if it does not apply now."""
+import random
+import re
+from collections.abc import Callable
+from typing import Any
+
+from model import BLOCKS, Life, Moments, Snapshot, after_write, choose_write, without
+from support.wait import wait_for_api
+from world import LIMIT_S, STORAGES, Refused, VmWorld, World
+
+NEVER = "2200-01-01"  # a new replication job runs once; after that only a step starts a run
+
+
+class Step:
+    """One operation on one guest. `expected` is the model if the operation completes, even after a kill."""
+
+    def __init__(self, world: World, life: Life, seed: int) -> None:
+        self.world, self.life, self.chance = world, life, random.Random(seed)
+        self.is_vm = world.kind == "qemu"
+        self.expected: Life | None = None
+
+    def do(self, expected: Life, verb: str, tail: str, /, **params: Any) -> Life:
+        self.expected = expected
+        self.world.do(self.life, verb, tail, **params)
+        return expected
+
+    def write(self) -> Life | None:
+        if self.life.state != "running":
+            return None
+        write = choose_write(self.life.disks, self.chance)
+        self.world.write(self.life, write)
+        self.life = self.life.with_disks(after_write(self.life.disks, write))
+        return self.life
+
+    def while_writing(self, path: str, /, **params: Any) -> Moments:
+        """Runs a task beside the writes of a VM. Returns each content that the disks had meanwhile."""
+        moments = [self.life.disks]
+
+        def write() -> None:
+            if self.is_vm and len(moments) < 12 and self.write():
+                moments.append(self.life.disks)
+        self.world.finish(self.life, self.world.begin(self.life, "post", path, **params), write)
+        return tuple(moments)
+
+    def other_node(self) -> int:
+        return self.life.replica[0] if self.life.replica else self.chance.choice([n for n in (1, 2) if n != self.life.node])
+
+    def some_snapshot(self) -> str:
+        return self.chance.choice(sorted(self.life.snapshots))
+
+    def new_id(self) -> int:
+        return int(self.world.rest(self.life).get("/cluster/nextid"))
+
+    # --- power ---
+
+    def start(self) -> Life | None:
+        return self.do(self.life.but(state="running"), "post", "status/start") if self.life.state != "running" else None
+
+    def stop(self) -> Life | None:
+        return self.do(self.life.but(state="stopped"), "post", "status/stop") if self.life.state == "running" else None
+
+    def hibernate(self) -> Life | None:
+        if not self.is_vm or self.life.state != "running":
+            return None
+        return self.do(self.life.but(state="hibernated"), "post", "status/suspend", todisk=1)
+
+    # --- snapshots ---
+
+    def snapshot(self) -> Life | None:
+        life = self.life
+        name = f"s{self.chance.randrange(3)}"
+        has_memory = self.is_vm and life.state == "running" and self.chance.random() < 0.4
+        return self.do(life.but(snapshots={**life.snapshots, name: Snapshot(life.disks, has_memory)}), "post", "snapshot",
+                       snapname=name, **({"vmstate": 1} if has_memory else {}))
+
+    def rollback(self) -> Life | None:
+        if not self.life.snapshots:
+            return None
+        name = self.some_snapshot()
+        saved = self.life.snapshots[name]
+        return self.do(self.life.with_disks(saved.disks).but(state="running" if saved.has_memory else "stopped"), "post",
+                       f"snapshot/{name}/rollback")
+
+    def delete_snapshot(self) -> Life | None:
+        if not self.life.snapshots:
+            return None
+        name = self.some_snapshot()
+        return self.do(self.life.but(snapshots=without(self.life.snapshots, name)), "delete", f"snapshot/{name}")
+
+    # --- disks ---
+
+    def add_disk(self) -> Life | None:
+        name = f"scsi{self.chance.randrange(1, 3)}"
+        if not self.is_vm or name in self.life.disks:
+            return None
+        return self.do(self.life.with_disks({**self.life.disks, name: (0,) * BLOCKS}), "post", "config",
+                       **{name: VmWorld.NEW_DISK})
+
+    def delete_disk(self) -> Life | None:
+        name = max(self.life.disks)
+        if len(self.life.disks) < 2:
+            return None
+        life = self.do(self.life.with_disks(without(self.life.disks, name)), "post", "config", delete=name)
+        for unused in [key for key in self.world.settings(life) if key.startswith("unused") and not life.snapshots]:
+            self.world.do(life, "post", "config", delete=unused)
+        return life
+
+    def resize(self) -> Life | None:
+        if not self.is_vm:
+            return self.do(self.life, "put", "resize", disk="rootfs", size="+4M")
+        name = self.chance.choice(sorted(self.life.disks))
+        return self.do(self.life.with_disks({**self.life.disks, name: self.life.disks[name] + (0,) * 16}), "put", "resize",
+                       disk=name, size="+1M")
+
+    def move(self) -> Life | None:
+        name = self.chance.choice(sorted(self.life.disks)) if self.is_vm else "rootfs"
+        storage = next(one for one in STORAGES if not self.world.settings(self.life)[name].startswith(one))
+        where = {"disk": name, "format": "qcow2"} if self.is_vm else {"volume": name}
+        self.while_writing(self.world.path(self.life, "move_disk" if self.is_vm else "move_volume"), storage=storage,
+                           delete=int(not self.life.snapshots), **where)
+        return self.life
+
+    # --- copies ---
+
+    def check_and_remove(self, copy: Life) -> None:
+        self.world.wait_quiet(copy)
+        if not self.is_vm:
+            self.world.do(copy, "post", "status/start")
+            copy = copy.but(state="running")
+        result = self.world.compare(copy)
+        assert isinstance(result, Life), f"the copy: {result}"
+        if not self.is_vm:
+            self.world.do(copy, "post", "status/stop")
+        self.world.do(copy, "delete", "")
+
+    def clone(self) -> Life | None:
+        vmid = self.new_id()
+        name = self.some_snapshot() if self.life.snapshots and self.chance.random() < 0.6 else None
+        moments = self.while_writing(self.world.path(self.life, "clone"), newid=vmid, full=1, **({"snapname": name} if name else {}))
+        self.check_and_remove(Life(vmid, self.life.node, (self.life.snapshots[name].disks,) if name else moments))
+        return self.life
+
+    def template(self) -> Life | None:
+        """The life continues in a linked clone."""
+        life = self.life
+        if life.state != "stopped" or life.snapshots or life.replica or life.is_linked or self.has_job():
+            return None
+        self.do(life, "post", "template")
+        vmid = self.new_id()
+        self.world.do(life, "post", "clone", newid=vmid)
+        return Life(vmid, life.node, life.moments, is_linked=True)
+
+    def back_up(self) -> Life | None:
+        if self.life.state == "hibernated":
+            return None
+        node = f"/nodes/n{self.life.node}"
+        if self.life.backup:  # the next one may get the same name
+            self.world.finish(self.life, self.world.begin(self.life, "delete", f"{node}/storage/archives/content/"
+                                                          + self.life.backup[0].replace("/", "%2F")))
+            self.life = self.life.but(backup=None)
+        moments = self.while_writing(f"{node}/vzdump", vmid=self.life.vmid, storage="archives", bwlimit=2048)
+        rows = self.world.rest(self.life).get(f"{node}/storage/archives/content", vmid=self.life.vmid)
+        return self.life.but(backup=(max(row["volid"] for row in rows), self.life.node, moments))
+
+    def restore(self) -> Life | None:
+        life = self.life
+        if life.backup is None:
+            return None
+        source = {"archive": life.backup[0]} if self.is_vm else {"ostemplate": life.backup[0], "restore": 1}
+        is_over = life.state == "stopped" and self.chance.random() < 0.7
+        restored = life.but(moments=life.backup[2], snapshots={}) if is_over else Life(self.new_id(), life.node, life.backup[2])
+        self.world.finish(life, self.world.begin(life, "post", f"/nodes/n{life.node}/{self.world.kind}", vmid=restored.vmid,
+                                                 storage="one", force=int(is_over), **source))
+        if is_over:
+            return restored
+        self.check_and_remove(restored)
+        return life
+
+    # --- other nodes ---
+
+    def migrate(self) -> Life | None:
+        life, target = self.life, self.other_node()
+        how = {"online": 1, "with-local-disks": 1} if self.is_vm else {"restart": 1, "timeout": 20}
+        moved = self.do(life.but(node=target, replica=None), "post", "migrate", target=f"n{target}", **how)
+        if self.has_job():
+            self.wait_for_job(moved, f"n{life.node}")
+        return moved
+
+    def has_job(self) -> bool:
+        return any(job["guest"] == self.life.vmid for job in self.world.rest(self.life).get("/cluster/replication"))
+
+    def wait_for_job(self, life: Life, target: str | None = None) -> dict[str, Any]:
+        def read_idle() -> dict[str, Any] | None:
+            status = self.world.rest(life).get(f"/nodes/n{life.node}/replication/{life.vmid}-0/status")
+            is_idle = status["state"] not in ("running", "outdated") and (target or status["state"] != "new")
+            return status if is_idle and status["source"] == f"n{life.node}" and target in (None, status["target"]) else None
+        return wait_for_api("the replication job", LIMIT_S, read_idle, 0.1)
+
+    def replicate(self) -> Life | None:
+        life, target = self.life, self.other_node()
+        if self.world.is_shared or life.state == "hibernated":
+            return None
+        if self.has_job():
+            self.wait_for_job(life, f"n{target}")
+            self.world.rest(life).post(f"/nodes/n{life.node}/replication/{life.vmid}-0/schedule_now")
+        else:
+            self.world.begin(life, "post", "/cluster/replication", id=f"{life.vmid}-0", type="local", target=f"n{target}",
+                             schedule=NEVER)
+        status = self.wait_for_job(life)
+        assert status["state"] == "ok", status
+        return life.but(replica=(target, life.moments))
+
+    def fail_over(self) -> Life | None:
+        """Loses the writes since the last run, and the snapshots."""
+        life = self.replicate()
+        if life is None or life.replica is None:
+            return None
+        self.life = life
+        self.write()
+        if life.state == "running":
+            self.world.do(life, "post", "status/stop")
+        moved = life.but(node=life.replica[0], moments=life.replica[1], state="stopped", snapshots={}, replica=None)
+        self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0", "--node", f"n{moved.node}", "--start", "0")
+        self.wait_for_job(moved, f"n{life.node}")
+        return moved
+
+
+Operation = Callable[[Step], Life | None]
+# The name of each operation, its weight, and the points at which a kill or a power cut may hit it.
+OPERATIONS: dict[str, tuple[Operation, int, str]] = {
+    "write": (Step.write, 5, ""), "start": (Step.start, 7, ""), "stop": (Step.stop, 2, ""),
+    "hibernate": (Step.hibernate, 1, "vm-hibernate-locked vm-hibernate-saved vm-hibernate-worked"),
+    "snapshot": (Step.snapshot, 4, "vm-snapshot-locked vm-snapshot-held vm-snapshot-disk vm-snapshot-worked "
+                                   "ct-snapshot-locked ct-snapshot-volume-done"),
+    "rollback": (Step.rollback, 3, "vm-rollback-locked vm-rollback-disk ct-snapshot-locked ct-snapshot-volume-done"),
+    "delete snapshot": (Step.delete_snapshot, 4, "vm-delsnapshot-locked vm-delsnapshot-settled ct-snapshot-locked"),
+    "add disk": (Step.add_disk, 2, ""), "delete disk": (Step.delete_disk, 2, ""), "resize": (Step.resize, 1, ""),
+    "move": (Step.move, 2, "vm-move-locked vm-move-copied vm-move-worked"),
+    "clone": (Step.clone, 2, "vm-clone-locked vm-clone-disk vm-clone-copied"), "template": (Step.template, 2, ""),
+    "back up": (Step.back_up, 2, ""), "restore": (Step.restore, 3, ""), "migrate": (Step.migrate, 2, ""),
+    "replicate": (Step.replicate, 1, ""), "fail over": (Step.fail_over, 1, ""),
+}
+# Limits that the manual states. Any other refusal is a failure.
+REFUSALS = re.compile("|".join((
+    r"is locked \(suspended\)", "already used", "needs the volume", "delete the snapshot first", "linked clone", "snapshots?\\b.*(live|online)",
+    "(live|online).*snapshot", "Full clone of a running container", "running container", "hibernated")))
+
+
+def is_documented(refusal: Refused) -> bool:
+    return REFUSALS.search(str(refusal).splitlines()[0]) is not None

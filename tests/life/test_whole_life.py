@@ -1,0 +1,179 @@
+#!/usr/bin/python3
+"""Random operations on a guest, compared after each step with a model of its data.
+
+A failure prints the seed and the shortest sequence that still fails. Without options, the program runs the gate's lives.
+"""
+import argparse
+import os
+import random
+import shutil
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import support_path  # noqa: F401
+from model import Life
+from steps import OPERATIONS, Step, is_documented
+from support.paths import TOP
+from support.skips import require_root
+from support.testbed import Testbed
+from support.wait import wait_for, wait_for_api
+from world import LIMIT_S, STORAGES, CtWorld, Refused, VmWorld, World
+
+STEPS = 24
+SHRINK_S = 180
+GATE_LIVES = (("vm", 1), ("vm", 2), ("ct", 3))
+# The settings of the two storages, by type. A new storage type adds a line here.
+STORAGE_TYPES = {
+    "dir": lambda name, pool: {"type": "dir", "path": f"/srv/{name}"},
+    "shared-dir": lambda name, pool: {"type": "dir", "path": os.path.join(pool, name), "shared": 1},
+}
+
+
+class Planned(NamedTuple):
+    operation: str
+    seed: int
+    fault: str  # "", "kill" or "power cut"
+
+
+def plan(seed: int) -> list[Planned]:
+    chance = random.Random(seed)
+    names = chance.choices(list(OPERATIONS), [weight for _, weight, _ in OPERATIONS.values()], k=STEPS)
+    return [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0]) for name in names]
+
+
+def cut_power(world: World, life: Life) -> None:
+    world.testbed.power_off(life.node)
+    world.testbed.power_on(life.node)
+    wait_for("the cluster", LIMIT_S, lambda: all(world.testbed.sees_all(i) for i in world.testbed.numbers()), 0.2)
+    wait_for_api("the node's storage", LIMIT_S, lambda: world.rest(life).get(f"/nodes/n{life.node}/storage/one/status"))
+
+
+def outcomes(step: Step, planned: Planned) -> list[Life]:
+    """Runs the step. Returns the models that are right afterwards."""
+    operation, _, points = OPERATIONS[planned.operation]
+    own = [point for point in points.split() if point.startswith("vm" if step.is_vm else "ct")]
+    step.world.arm(step.life, step.chance.choice(own) if planned.fault and own else None)
+    try:
+        return [operation(step) or step.life]
+    except Refused as refusal:
+        if not str(refusal).startswith("interrupted"):
+            assert is_documented(refusal), f"refused: {refusal}"
+            return [step.life]
+    finally:
+        step.world.arm(step.life, None)
+    models = [step.life, step.expected or step.life]
+    if planned.fault == "power cut":  # before or while the node cleans up
+        cut_power(step.world, step.life)
+    elif planned.operation != "rollback":  # its clean-up does not start the guest
+        return models
+    return [model.but(state="stopped") if model.state == "running" else model for model in models]
+
+
+def take_step(world: World, life: Life, planned: Planned) -> Life:
+    models = outcomes(Step(world, life, planned.seed), planned)
+    world.wait_quiet(models[-1])
+    results = [world.compare(model) for model in models]
+    good = [result for result in results if isinstance(result, Life)]
+    assert good, "; or ".join(map(str, results))
+    return good[-1]
+
+
+def remove_guests(world: World) -> None:
+    rest = world.testbed.rest(3)
+    for row in sorted(rest.get("/cluster/resources", type="vm"), key=lambda row: row.get("template", 0)):
+        life = Life(row["vmid"], int(row["node"][1:]), ())
+        try:
+            if world.state(life) != "stopped":
+                world.do(life, "post", "status/stop", skiplock=1)
+            world.do(life, "delete", "", purge=1, skiplock=1) if world.kind == "qemu" else world.do(life, "delete", "", purge=1)
+        except Refused as refusal:
+            print(f"guest {life.vmid} stays: {refusal}")
+
+
+def live(world: World, sequence: Sequence[Planned]) -> tuple[int, str] | None:
+    """Returns the number of steps up to the first failure, and the failure."""
+    life = world.create(int(world.testbed.rest(3).get("/cluster/nextid")))
+    try:
+        for number, planned in enumerate(sequence, 1):
+            try:
+                life = take_step(world, life, planned)
+            except Exception as error:
+                return number, f"{type(error).__name__}: {error}"
+        return None
+    finally:
+        remove_guests(world)
+
+
+def shrink(world: World, sequence: list[Planned], seconds: float) -> list[Planned]:
+    end = time.monotonic() + seconds
+    for index in reversed(range(len(sequence) - 1)):
+        shorter = sequence[:index] + sequence[index + 1:]
+        if time.monotonic() < end and (failure := live(world, shorter)) and failure[0] == len(shorter):
+            sequence = shorter
+    return sequence
+
+
+def lives(options: argparse.Namespace) -> Iterator[tuple[str, int]]:
+    if options.seed is None:
+        yield from GATE_LIVES
+        return
+    end, seed = time.monotonic() + 60 * options.minutes, options.seed
+    while seed == options.seed or time.monotonic() < end:
+        yield options.kind or ("ct" if seed % 3 == 0 else "vm"), seed
+        seed += 1
+
+
+def set_up(testbed: Testbed, pool: str, storage_type: str) -> bool:
+    """Returns whether the storages are shared."""
+    testbed.up(3)
+    testbed.make_cluster()
+    testbed.upload_images()
+    rest = testbed.rest(1)
+    for name in STORAGES:
+        rest.post("/storage", storage=name, content="images,rootdir", **STORAGE_TYPES[storage_type](name, pool))
+    rest.post("/storage", storage="archives", type="dir", path=os.path.join(pool, "archives"), shared=1, content="backup")
+    return "shared" in STORAGE_TYPES[storage_type]("", pool)
+
+
+def run(testbed: Testbed, pool: str, options: argparse.Namespace) -> int:
+    is_shared = set_up(testbed, pool, options.storage)
+    failures = 0
+    for kind, seed in lives(options):
+        world = (VmWorld if kind == "vm" else CtWorld)(testbed, pool, is_shared)
+        began = time.monotonic()
+        failure = live(world, plan(seed))
+        print(f"{kind}, seed {seed}: {'FAILED' if failure else 'ok'} after {time.monotonic() - began:.0f} s", flush=True)
+        if not failure:
+            continue
+        failures += 1
+        print(f"step {failure[0]}: {failure[1]}\nrepeat it with --storage {options.storage} --kind {kind} --seed {seed}", flush=True)
+        for planned in shrink(world, plan(seed)[:failure[0]], options.shrink):
+            print("   ", planned.operation, f"({planned.fault})" if planned.fault else "")
+    return min(failures, 1)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--storage", choices=STORAGE_TYPES, default="dir")
+    parser.add_argument("--kind", choices=("vm", "ct"), help="default: by the seed")
+    parser.add_argument("--seed", type=int, help="of the first life")
+    parser.add_argument("--minutes", type=float, default=0, help="continue with the next seeds for this time")
+    parser.add_argument("--shrink", type=float, default=SHRINK_S, help="seconds for shortening a failing sequence")
+    parser.add_argument("--build", default=os.path.join(TOP, "build", "release"))
+    options = parser.parse_args()
+    require_root("namespaces")
+    pool = tempfile.mkdtemp(prefix="atoll-life-", dir="/var/tmp")
+    os.chmod(pool, 0o755)
+    testbed = Testbed("life" + os.urandom(3).hex(), options.build)
+    try:
+        return run(testbed, pool, options)
+    finally:
+        testbed.down()
+        shutil.rmtree(pool, ignore_errors=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,199 @@
+"""A testbed as the life of one guest sees it: commands, the guest's writes, and the comparison with the model."""
+import hashlib
+import os
+import re
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from model import BLOCK, BLOCKS, Life, Write, content
+from support.deploy import guests
+from support.rest import ApiError, Rest
+from support.testbed import Testbed
+from support.testbed_guests import Container, task_log
+from support.wait import wait_for_api
+
+LIMIT_S = 180  # only ends a wait that would never end
+STORAGES = ("one", "two")
+
+
+class Refused(Exception):
+    """The API or the task has refused a command."""
+
+
+class World:
+    """The parts that are the same for VMs and containers."""
+    kind = ""
+
+    def __init__(self, testbed: Testbed, pool: str, is_shared: bool) -> None:
+        self.testbed, self.pool, self.is_shared = testbed, pool, is_shared
+
+    def rest(self, life: Life) -> Rest:
+        return self.testbed.rest(life.node)
+
+    def path(self, life: Life, tail: str = "") -> str:
+        return f"/nodes/n{life.node}/{self.kind}/{life.vmid}" + (f"/{tail}" if tail else "")
+
+    def begin(self, life: Life, verb: str, path: str, /, **params: Any) -> Any:
+        try:
+            return getattr(self.rest(life), verb)(path, **params)
+        except ApiError as error:
+            raise Refused(str(error)) from error
+
+    def finish(self, life: Life, upid: Any, meanwhile: Callable[[], None] | None = None) -> str:
+        """Waits for the task, if the command has one, and returns its log."""
+        if not str(upid).startswith("UPID:"):
+            return ""
+        end = time.monotonic() + LIMIT_S
+        while (status := self.rest(life).get(f"/nodes/n{life.node}/tasks/{upid}/status"))["status"] != "stopped":
+            assert time.monotonic() < end, f"the task does not end:\n{task_log(self.rest(life), life.node, upid)}"
+            if meanwhile:
+                meanwhile()
+            time.sleep(0.03)
+        log = task_log(self.rest(life), life.node, upid)
+        if not re.match("OK|WARNINGS", status["exitstatus"]):
+            raise Refused(f"{status['exitstatus']}\n{log}")
+        return log
+
+    def do(self, life: Life, verb: str, tail: str, /, **params: Any) -> str:
+        return self.finish(life, self.begin(life, verb, self.path(life, tail), **params))
+
+    def arm(self, life: Life, point: str | None) -> None:
+        file = Path(self.testbed.node(life.node).state_dir, "compute-agent", "crash-at")
+        if point:
+            file.write_text(point + "\n")
+        else:
+            file.unlink(missing_ok=True)
+
+    def settings(self, life: Life) -> dict[str, Any]:
+        return self.rest(life).get(self.path(life, "config"), current=1)
+
+    def wait_quiet(self, life: Life) -> None:
+        """Waits until the guest is on its node, has no task, and has no lock of a task."""
+        def is_quiet() -> bool:
+            active = self.rest(life).get(f"/nodes/n{life.node}/tasks", source="active")
+            return not active and self.settings(life).get("lock", "suspended") == "suspended"
+        wait_for_api(f"guest {life.vmid} to be unlocked", LIMIT_S, is_quiet, 0.05)
+
+    # --- the comparison ---
+
+    def snapshot_names(self, life: Life) -> set[str]:
+        return {row["name"] for row in self.rest(life).get(self.path(life, "snapshot"))} - {"current"}
+
+    def state(self, life: Life) -> str:
+        if self.settings(life).get("lock") == "suspended":
+            return "hibernated"
+        status = self.rest(life).get(self.path(life, "status/current"))
+        return status.get("qmpstatus", status["status"]) if status["status"] == "running" else "stopped"
+
+    def orphans(self, life: Life) -> list[str]:
+        """Returns the volumes with the guest's id that nothing names."""
+        texts = [self.settings(life), self.rest(life).get(self.path(life, "pending")),
+                 *(self.rest(life).get(self.path(life, f"snapshot/{name}/config")) for name in self.snapshot_names(life))]
+        has_job = any(job["guest"] == life.vmid for job in self.rest(life).get("/cluster/replication"))
+        found = []
+        for node in [life.node] if self.is_shared or has_job else self.testbed.numbers():
+            for storage in STORAGES:
+                rows = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content", vmid=life.vmid)
+                found += [f"{row['volid']} on n{node}" for row in rows if row["content"] != "backup" and "-kept-" not in row["volid"]
+                          and (node != life.node or row["volid"].split("/")[-1] not in str(texts))]
+        return found
+
+    def compare(self, life: Life) -> Life | str:
+        """Returns the model with the moment that the disks hold, or the first difference."""
+        if self.state(life) != life.state:
+            return f"the guest is {self.state(life)}, not {life.state}"
+        if self.snapshot_names(life) != set(life.snapshots):
+            return f"the snapshots are {sorted(self.snapshot_names(life))}, not {sorted(life.snapshots)}"
+        if (count := self.count_instances(life)) != (life.state == "running"):
+            return f"the guest has {count} processes"
+        if orphans := self.orphans(life):
+            return f"nothing names {orphans}"
+        sums = self.read_sums(life)
+        if sums is None:
+            return life
+        for disks in life.moments:
+            if sums == {name: hashlib.md5(content(disk)).hexdigest() for name, disk in disks.items()}:
+                return life.with_disks(disks)
+        return f"the disks {sorted(sums)} hold none of these: {life.moments}"
+
+    def count_processes(self, word: bytes) -> int:
+        def matches(pid: int) -> bool:
+            try:
+                return word in Path(f"/proc/{pid}/cmdline").read_bytes()
+            except OSError:
+                return False  # it has ended
+        return sum(matches(pid) for node in self.testbed.numbers() for pid in self.testbed.processes(node))
+
+    # --- for each kind of guest ---
+
+    def create(self, vmid: int) -> Life:
+        raise NotImplementedError
+
+    def write(self, life: Life, write: Write) -> None:
+        raise NotImplementedError
+
+    def read_sums(self, life: Life) -> dict[str, str] | None:
+        """Returns None if the disks cannot be read in this state."""
+        raise NotImplementedError
+
+    def count_instances(self, life: Life) -> int:
+        raise NotImplementedError
+
+
+class VmWorld(World):
+    """The VM boots nothing. Its writes go through QEMU's block layer, as those of a guest do."""
+    kind = "qemu"
+    NEW_DISK = f"one:{BLOCKS * BLOCK / (1 << 30):.10f},format=qcow2,discard=on"
+
+    def create(self, vmid: int) -> Life:
+        life = Life(vmid, 1, ({"scsi0": (0,) * BLOCKS},))
+        self.finish(life, self.begin(life, "post", "/nodes/n1/qemu", vmid=vmid, memory=32, vga="none",
+                                     scsihw="virtio-scsi-pci", scsi0=self.NEW_DISK))
+        return life
+
+    def write(self, life: Life, write: Write) -> None:
+        verb = {"data": f"write -P {write.value}", "zero": "write -z", "trim": "discard"}[write.kind]
+        for command in (f"{verb} {write.block * BLOCK} {write.count * BLOCK}", "flush"):
+            self.rest(life).post(self.path(life, "monitor"), command=f'qemu-io -d ua-{write.disk} "{command}"')
+
+    def read_sums(self, life: Life) -> dict[str, str]:
+        flat = os.path.join(self.pool, "flat")
+        sums = {}
+        for name, value in self.settings(life).items():
+            if not re.fullmatch(r"scsi\d+", name):
+                continue
+            volid = value.split(",")[0]
+            volume = self.rest(life).get(f"/nodes/n{life.node}/storage/{volid.split(':')[0]}/content/{volid.replace('/', '%2F')}")
+            self.testbed.exec(life.node, "qemu-img", "convert", "-U", "-f", volume["format"], "-O", "raw", volume["path"], flat)
+            sums[name] = hashlib.md5(Path(flat).read_bytes()).hexdigest()
+        return sums
+
+    def count_instances(self, life: Life) -> int:
+        return self.count_processes(f"guest=atoll-{life.vmid},".encode())
+
+
+class CtWorld(World):
+    """A "disk" of a container is the file /data in its root volume."""
+    kind = "lxc"
+
+    def run(self, life: Life, script: str) -> str:
+        return Container(self.testbed, life.vmid, "").run(life.node, script)
+
+    def create(self, vmid: int) -> Life:
+        life = Life(vmid, 1, ({"data": (0,) * BLOCKS},), "running")
+        self.finish(life, self.begin(life, "post", "/nodes/n1/lxc", vmid=vmid, memory=64, swap=0, ostype="unmanaged", start=1,
+                                     rootfs="one:0.015625", ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"))
+        self.run(life, f"dd if=/dev/zero of=/data bs={BLOCK} count={BLOCKS}; sync /data")
+        return life
+
+    def write(self, life: Life, write: Write) -> None:
+        self.run(life, f"head -c {write.count * BLOCK} /dev/zero | tr '\\0' '\\{write.value:03o}' >/tmp/block; "
+                       f"dd if=/tmp/block of=/data bs={BLOCK} seek={write.block} conv=notrunc,fsync")
+
+    def read_sums(self, life: Life) -> dict[str, str] | None:
+        return {"data": self.run(life, "md5sum /data").split()[0]} if life.state == "running" else None
+
+    def count_instances(self, life: Life) -> int:
+        return self.count_processes(f"/lxc {life.vmid}\0".encode())
