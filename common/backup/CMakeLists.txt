@@ -3,6 +3,7 @@ add_subdirectory(format)
 
 atl_library(atl_extract extract.c LIBS atl_pxar atl_os)
 atl_library(atl_file_streams file_stream.c tar_reader.c LIBS atl_extract archive)
+atl_library(atl_failed_logs failed_logs.c LIBS atl_pure)
 atl_library(atl_vma_image vma_image.c LIBS atl_vma)
 
 find_package(Threads REQUIRED)

@@ -64,6 +64,8 @@ enum atl_code atl_pbs_master_open(const char *private_pem, const char *passphras
                                   const struct atl_buf *sealed, struct atl_pbs_key *ret_key,
                                   struct atl_error *err)
 {
+    if (!passphrase && strstr(private_pem, "ENCRYPTED"))
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the master key needs a passphrase");
     EVP_PKEY_CTX *context = read_pem(private_pem, true, passphrase);
     if (!context)
         return atl_fail(err, ATL_E_INVALID, NULL,

@@ -164,8 +164,8 @@ static bool convert_entry(struct atl_tar_reader *reader, struct archive_entry *f
     return entry->kind != ATL_PXAR_HARDLINK && (entry->kind != ATL_PXAR_SYMLINK || entry->link != NULL);
 }
 
-enum atl_code atl_tar_next(struct atl_tar_reader *reader, const struct atl_pxar_entry **ret_entry,
-                           struct atl_error *err)
+static enum atl_code read_member(struct atl_tar_reader *reader, const struct atl_pxar_entry **ret_entry,
+                                 struct atl_error *err)
 {
     struct archive_entry *from = NULL;
     if (!reader->is_open && archive_read_open_fd(reader->in, reader->fd, BLOCK_BYTES) != ARCHIVE_OK)
@@ -188,6 +188,20 @@ enum atl_code atl_tar_next(struct atl_tar_reader *reader, const struct atl_pxar_
         return fail_damaged(reader, "the name or the type of the file is invalid", err);
     *ret_entry = &reader->entry;
     return ATL_OK;
+}
+
+/* If tar gets a folder twice, it stores each file again as a hard link to itself. */
+enum atl_code atl_tar_next(struct atl_tar_reader *reader, const struct atl_pxar_entry **ret_entry,
+                           struct atl_error *err)
+{
+    const struct atl_pxar_entry *entry = NULL;
+    enum atl_code code = read_member(reader, &entry, err);
+    while (code == ATL_OK && entry != NULL && entry->kind == ATL_PXAR_HARDLINK &&
+           strcmp(entry->link, entry->path) == 0)
+        code = read_member(reader, &entry, err);
+    if (code == ATL_OK)
+        *ret_entry = entry;
+    return code;
 }
 
 enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *ret_block,

@@ -120,6 +120,12 @@ const struct atl_vma_header *atl_vma_image_header(const struct atl_vma_image *im
     return &image->header;
 }
 
+bool atl_vma_image_is_hole(const struct atl_vma_image *image, unsigned int device, uint64_t offset)
+{
+    return device < ATL_VMA_SLOTS && offset < image->header.devices[device].size_bytes &&
+           (uint16_t)image->places[device][offset / ATL_VMA_CLUSTER] == 0;
+}
+
 enum atl_code atl_vma_image_read(const struct atl_vma_image *image, unsigned int device, uint64_t offset,
                                  void *bytes, size_t size, struct atl_error *err)
 {

@@ -46,6 +46,13 @@ void atl_pbs_key_done(struct atl_pbs_key *key); /* overwrites it */
  */
 ATL_MUST_CHECK enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase,
                                                    struct atl_pbs_key *ret_key, struct atl_error *err);
+/*
+ * Calls fn with the text of each key file in `text`, until it fails. The text holds key files one after the
+ * other, or a JSON list of objects that have one in the member "key". Errors: INVALID; those of fn.
+ */
+typedef enum atl_code atl_pbs_key_text_fn(const char *text, void *user, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, void *user,
+                                                    struct atl_error *err);
 /* Appends the JSON text of a key file without a passphrase. */
 void atl_pbs_key_to_text(const struct atl_pbs_key *key, struct atl_buf *out);
 

@@ -124,6 +124,37 @@ enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase, st
     return ATL_OK;
 }
 
+static enum atl_code visit_key_rows(struct json_object *rows, atl_pbs_key_text_fn *fn, void *user,
+                                    struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < json_object_array_length(rows); i++) {
+        const char *text = atl_pbs_json_get_text(json_object_array_get_idx(rows, i), "key");
+        code = fn(text ? text : "", user, err);
+    }
+    return code;
+}
+
+enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, void *user,
+                                     struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    do {
+        struct json_tokener *tokener = json_tokener_new();
+        atl_assert(tokener);
+        ATL_PBS_JSON_AT_EXIT struct json_object *value = json_tokener_parse_ex(tokener, text, -1);
+        const size_t length = json_tokener_get_parse_end(tokener);
+        json_tokener_free(tokener);
+        if (!json_object_is_type(value, json_type_object) && !json_object_is_type(value, json_type_array))
+            return atl_fail(err, ATL_E_INVALID, NULL, "not a key file: expected a JSON object");
+        code = json_object_is_type(value, json_type_array) ? visit_key_rows(value, fn, user, err)
+                                                           : fn(atl_pbs_json_to_text(value), user, err);
+        text += strnlen(text, length);
+        text += strspn(text, " \t\r\n");
+    } while (code == ATL_OK && *text != '\0');
+    return code;
+}
+
 /* Takes `kdf`, which may be NULL. */
 static void write_file(const struct atl_pbs_key *key, struct json_object *kdf, const void *data, size_t size,
                        struct atl_buf *out)

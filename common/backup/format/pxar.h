@@ -128,6 +128,8 @@ struct atl_pxar_writer;
 /* is_split: writes the metadata stream of a split archive. The caller writes the payload stream. */
 struct atl_pxar_writer *atl_pxar_writer_new(const struct atl_pxar_sink *sink, bool is_split);
 void atl_pxar_writer_free(struct atl_pxar_writer **writer);
+/* Accepts the names of a folder in any order, to copy the archive of another program. */
+void atl_pxar_writer_allow_unsorted(struct atl_pxar_writer *writer);
 /*
  * Adds an entry. The root is first, and a folder's content follows the folder, sorted by name. Unless a file
  * is a reference, pass its `size` bytes to _write() next.

@@ -17,6 +17,7 @@ struct folder {
 struct atl_pxar_writer {
     struct atl_pxar_sink sink;
     bool is_split;
+    bool allows_unsorted;
     struct atl_buf out; /* records that the sink does not have yet */
     uint64_t written;
     uint64_t content_left;
@@ -244,7 +245,7 @@ static bool put_name(struct atl_pxar_writer *writer, const char *path, uint64_t 
     struct folder *parent = &writer->folders[depth - 1];
     const size_t length = strlen(parent->path);
     if ((size_t)(name - path) != length + (depth > 1 ? 1 : 0) || strncmp(path, parent->path, length) != 0 ||
-        (parent->last_name != NULL && strcmp(parent->last_name, name) >= 0))
+        (!writer->allows_unsorted && parent->last_name != NULL && strcmp(parent->last_name, name) >= 0))
         return false;
     free(parent->last_name);
     parent->last_name = atl_strdup(name);
@@ -346,6 +347,11 @@ struct atl_pxar_writer *atl_pxar_writer_new(const struct atl_pxar_sink *sink, bo
     writer->item_capacity = 64;
     writer->items = atl_alloc0(writer->item_capacity * sizeof *writer->items);
     return writer;
+}
+
+void atl_pxar_writer_allow_unsorted(struct atl_pxar_writer *writer)
+{
+    writer->allows_unsorted = true;
 }
 
 void atl_pxar_writer_free(struct atl_pxar_writer **writer)

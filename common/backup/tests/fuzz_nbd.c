@@ -9,6 +9,8 @@ static void check_request(const uint8_t *request, uint64_t disk_bytes)
 {
     struct atl_nbd_read read;
     uint8_t reply[ATL_NBD_REPLY];
+    if (atl_nbd_status_decode(request, disk_bytes, &read))
+        atl_assert(read.size > 0 && read.offset < disk_bytes && read.disk_size <= disk_bytes - read.offset);
     if (!atl_nbd_read_decode(request, disk_bytes, &read))
         return;
     atl_assert(read.size <= ATL_NBD_READ_MAX && read.disk_size <= read.size);
@@ -28,6 +30,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         data += ATL_NBD_OPTION_HEAD;
         if (atl_nbd_option_names(data, option.size, name))
             atl_assert(memmem(data, option.size, name, strlen(name)) != NULL);
+        if (atl_nbd_option_wants_allocation(data, option.size))
+            atl_assert(memmem(data, option.size, ATL_NBD_ALLOCATION, strlen(ATL_NBD_ALLOCATION)) != NULL);
         data += option.size;
         size -= ATL_NBD_OPTION_HEAD + option.size;
     }

@@ -81,6 +81,13 @@ static void read_reply(const uint8_t *data, size_t size)
         atl_assert(atl_pbs_http_fail(status, &body, &err) != ATL_OK);
 }
 
+static enum atl_code take_key_text(const char *text, void *user, struct atl_error *err)
+{
+    (void)user, (void)err;
+    atl_assert(text != NULL);
+    return ATL_OK;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct atl_pbs_key key;
@@ -103,6 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct atl_pbs_key other;
     if (atl_pbs_key_from_text(text, cheap ? "open" : NULL, &other, NULL) == ATL_OK)
         atl_pbs_key_done(&other);
+    (void)!atl_pbs_key_texts_each(text, take_key_text, NULL, NULL);
     struct atl_pbs_snapshot snapshot;
     if (atl_pbs_snapshot_from_text(text, &snapshot, NULL) == ATL_OK) {
         char again[ATL_PBS_SNAPSHOT_TEXT_SIZE];

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shutil
 import socket
 import subprocess
 import sys
@@ -183,6 +184,26 @@ class Recover(StandIn):
         self.assertIn(digest.hex().encode(), self.recover("verify", key=key, status=1))
         self.recover("restore", name, "disk.img.fidx", self.folder / "part.raw", key=key, status=1)
         self.assertFalse((self.folder / "part.raw").exists())
+
+    def test_each_snapshot_is_read_with_its_key_and_a_missing_key_is_no_damage(self) -> None:
+        self.store, keys = self.folder / "keyed", self.folder / "keys"
+        for vmid, key in enumerate((KEY, OTHER_KEY)):
+            write_snapshot(self.store, f"vm/{vmid}/2026-01-31T11:00:00Z", {"disk.img.fidx": b"disk"}, key)
+        texts = [key_file(KEY), key_file(OTHER_KEY)]
+        for text in ("\n".join(texts), json.dumps([{"key": text} for text in texts])):
+            keys.write_text(text)
+            self.assertEqual(self.recover("verify", key=keys).count(b"\tok"), 2)
+        keys.write_text(texts[1])
+        self.assertRegex(self.recover("verify", key=keys, status=1), rb"(?s)vm/0/\S+ not checked.*with errors: 0;")
+
+    def test_a_locked_master_key_asks_for_its_passphrase(self) -> None:
+        master = self.folder / "locked.pem"
+        subprocess.run(["openssl", "genrsa", "-aes256", "-passout", "pass:open", "-out", master, "3072"], check=True,
+                       capture_output=True)
+        public = subprocess.check_output(["openssl", "rsa", "-in", master, "-passin", "pass:open", "-pubout"], text=True)
+        self.back_up(b"disk", key=KEY, master=public, id="101")
+        self.addCleanup(shutil.rmtree, self.store / "vm/101")
+        self.assertIn(b"--passphrase-file", self.recover("key", "vm/101/1970-01-01T00:00:01Z", master, status=1))
 
     def test_a_file_archive_is_unpacked(self) -> None:
         tree = {"etc": {"hosts": b"localhost"}, "srv": {"large": NOISE[:300000], "shared": Link("etc/hosts", True)}}

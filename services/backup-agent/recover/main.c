@@ -1,13 +1,14 @@
 /* atoll-recover reads backups from the folder of a store. It needs no service and no network. */
 #include <getopt.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "io/fs.h"
 #include "recover.h"
 
 static const char usage[] =
-    "usage: atoll-recover [--key FILE] [--passphrase-file FILE] COMMAND STORE ...\n"
+    "usage: atoll-recover [--key FILE]... [--passphrase-file FILE] COMMAND STORE ...\n"
     "  list    STORE                               list the snapshots\n"
     "  files   STORE SNAPSHOT                      list the files of a snapshot\n"
     "  verify  STORE [SNAPSHOT]                    read and check all data\n"
@@ -26,21 +27,59 @@ static const struct command {
     {"extract", 3, 4, backup_recover_extract}, {"key", 2, 2, backup_recover_key},
 };
 
-static enum atl_code run_command(const struct command *command, char **operands, const char *key_file,
-                                 const char *passphrase_file, struct atl_error *err)
+enum { KEYS_MAX = 1024, KEY_FILE_BYTES_MAX = 1 << 20 };
+
+struct secrets {
+    const char *key_files[KEYS_MAX];
+    size_t key_file_count;
+    const char *passphrase_file;
+};
+
+static void wipe_keys(struct backup_recover *recover)
 {
-    char passphrase[1024] = "", text[ATL_PBS_KEY_FILE_MAX] = "";
-    ATL_CLEANUP(atl_pbs_key_done) struct atl_pbs_key key = {0};
-    struct backup_recover recover = {operands[0], key_file ? &key : NULL, passphrase_file ? passphrase : NULL,
-                                     operands + 1};
+    for (size_t i = 0; i < recover->key_count; i++)
+        atl_pbs_key_done(&recover->keys[i]);
+    free(recover->keys);
+}
+
+static enum atl_code add_key(const char *text, void *user, struct atl_error *err)
+{
+    struct backup_recover *recover = user;
+    if (recover->key_count == KEYS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "--key gives more than %d keys", KEYS_MAX);
+    enum atl_code code =
+        atl_pbs_key_from_text(text, recover->passphrase, &recover->keys[recover->key_count], err);
+    recover->key_count += code == ATL_OK;
+    return code;
+}
+
+static enum atl_code read_keys(struct backup_recover *recover, const char *path, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct atl_error cause = {0};
+    enum atl_code code = atl_fs_read(path, KEY_FILE_BYTES_MAX, NULL, &text, err);
+    if (code != ATL_OK)
+        return code;
+    code = atl_pbs_key_texts_each(text.data, add_key, recover, &cause);
+    explicit_bzero(text.data, text.length);
+    return code == ATL_OK ? ATL_OK : atl_fail(err, code, NULL, "%s: %s", path, cause.text);
+}
+
+static enum atl_code run_command(const struct command *command, char **operands,
+                                 const struct secrets *secrets, struct atl_error *err)
+{
+    char passphrase[1024] = "";
+    ATL_CLEANUP(wipe_keys)
+    struct backup_recover recover = {.store = operands[0],
+                                     .keys = atl_alloc0(KEYS_MAX * sizeof *recover.keys),
+                                     .passphrase = secrets->passphrase_file ? passphrase : NULL,
+                                     .operands = operands + 1};
     enum atl_code code = ATL_OK;
-    if (passphrase_file)
-        code = atl_fs_read_text(passphrase_file, passphrase, sizeof passphrase, NULL, err);
+    if (secrets->passphrase_file)
+        code = atl_fs_read_text(secrets->passphrase_file, passphrase, sizeof passphrase, NULL, err);
     passphrase[strcspn(passphrase, "\n")] = '\0';
-    if (code == ATL_OK && key_file)
-        code = atl_fs_read_text(key_file, text, sizeof text, NULL, err);
-    if (code == ATL_OK && key_file)
-        code = atl_pbs_key_from_text(text, recover.passphrase, &key, err);
+    for (size_t i = 0; code == ATL_OK && i < secrets->key_file_count; i++)
+        code = read_keys(&recover, secrets->key_files[i], err);
     if (code == ATL_OK)
         code = command->run(&recover, err);
     if (fflush(stdout) != 0 && code == ATL_OK)
@@ -63,18 +102,22 @@ int main(int argc, char **argv)
                                             {"passphrase-file", required_argument, NULL, 'p'},
                                             {"help", no_argument, NULL, 'h'},
                                             {0}};
-    const char *key_file = NULL, *passphrase_file = NULL;
+    struct secrets secrets = {0};
     int option = 0;
-    while ((option = getopt_long(argc, argv, "h", options, NULL)) == 'k' || option == 'p')
-        *(option == 'k' ? &key_file : &passphrase_file) = optarg;
+    while ((option = getopt_long(argc, argv, "h", options, NULL)) == 'p' ||
+           (option == 'k' && secrets.key_file_count < KEYS_MAX))
+        *(option == 'k' ? &secrets.key_files[secrets.key_file_count++] : &secrets.passphrase_file) = optarg;
     const struct command *command = option == -1 ? find_command(argv + optind, argc - optind) : NULL;
     if (!command) {
         fputs(usage, option == 'h' ? stdout : stderr);
         return option == 'h' ? 0 : 2;
     }
     struct atl_error error = {0};
-    if (run_command(command, argv + optind + 1, key_file, passphrase_file, &error) == ATL_OK)
+    enum atl_code code = run_command(command, argv + optind + 1, &secrets, &error);
+    if (code == ATL_OK)
         return 0;
-    fprintf(stderr, "atoll-recover: %s\n", error.text);
+    const bool lacks_passphrase = code == ATL_E_UNAUTHENTICATED && !secrets.passphrase_file;
+    fprintf(stderr, "atoll-recover: %s%s\n", error.text,
+            lacks_passphrase ? "; put it into a file and add --passphrase-file FILE" : "");
     return 1;
 }

@@ -6,9 +6,10 @@
 
 struct backup_recover {
     const char *store;
-    const struct atl_pbs_key *key; /* may be NULL */
-    const char *passphrase;        /* may be NULL */
-    char **operands;               /* behind the store; ends with NULL */
+    struct atl_pbs_key *keys;
+    size_t key_count;
+    const char *passphrase; /* may be NULL */
+    char **operands;        /* behind the store; ends with NULL */
 };
 
 /* A snapshot in the store, and its manifest. The signature is not checked. */
@@ -23,7 +24,7 @@ ATL_MUST_CHECK enum atl_code backup_recover_snapshot_init(struct backup_recover_
                                                           const char *store, const char *path,
                                                           struct atl_error *err);
 void backup_recover_snapshot_done(struct backup_recover_snapshot *snapshot);
-/* Opens such a snapshot for reading, with all checks. */
+/* Opens such a snapshot for reading, with all checks. Errors: DENIED none of the keys is its key. */
 ATL_MUST_CHECK enum atl_code backup_recover_open(const struct backup_recover *recover, const char *path,
                                                  struct atl_pbs_reader **ret_reader, struct atl_error *err);
 /* Reads and checks every file of one snapshot. */

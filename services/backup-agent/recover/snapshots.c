@@ -43,19 +43,34 @@ void backup_recover_snapshot_done(struct backup_recover_snapshot *snapshot)
     atl_pbs_manifest_done(&snapshot->manifest);
 }
 
+/* Without a fitting key, the first one makes the reader explain the refusal. */
+static const struct atl_pbs_key *choose_key(const struct backup_recover *recover,
+                                            const struct atl_pbs_manifest *manifest)
+{
+    for (size_t i = 0; i < recover->key_count; i++)
+        if (atl_pbs_manifest_verify(manifest, &recover->keys[i], NULL) != ATL_E_DENIED)
+            return &recover->keys[i];
+    return recover->key_count > 0 ? recover->keys : NULL;
+}
+
 enum atl_code backup_recover_open(const struct backup_recover *recover, const char *path,
                                   struct atl_pbs_reader **ret_reader, struct atl_error *err)
 {
-    struct atl_pbs_snapshot name;
-    struct atl_pbs_source source;
-    enum atl_code code = open_source(recover->store, path, &name, &source, err);
-    return code == ATL_OK ? atl_pbs_reader_open_source(&source, &name, recover->key, ret_reader, err) : code;
+    ATL_CLEANUP(backup_recover_snapshot_done) struct backup_recover_snapshot snapshot = {0};
+    enum atl_code code = backup_recover_snapshot_init(&snapshot, recover->store, path, err);
+    if (code != ATL_OK)
+        return code;
+    const struct atl_pbs_source source = snapshot.source;
+    snapshot.source = (struct atl_pbs_source){0};
+    return atl_pbs_reader_open_source(&source, &snapshot.name, choose_key(recover, &snapshot.manifest),
+                                      ret_reader, err);
 }
 
 struct visit {
     const struct backup_recover *recover;
     enum atl_code (*run)(const struct backup_recover *recover, const char *path, struct atl_error *err);
     size_t failures;
+    size_t locked; /* snapshots without their key */
 };
 
 static int is_named(const struct dirent *entry)
@@ -77,8 +92,9 @@ static void visit_folder(struct visit *visit, const char *path, int depth)
              errno != ENOTDIR)
         atl_fail(&error, ATL_E_IO, NULL, "cannot read the folder: %s", strerror(errno));
     if (error.code != ATL_OK) {
-        fprintf(stderr, "%s: %s\n", depth ? path : folder, error.text);
-        visit->failures++;
+        const bool is_locked = error.code == ATL_E_DENIED;
+        fprintf(stderr, "%s: %s%s\n", depth ? path : folder, is_locked ? "not checked: " : "", error.text);
+        ++*(is_locked ? &visit->locked : &visit->failures);
     }
     for (int i = 0; i < count; i++) {
         ATL_FREE_AT_EXIT char *child = atl_format("%s%s%s", path, depth ? "/" : "", entries[i]->d_name);
@@ -94,6 +110,10 @@ static enum atl_code visit_store(struct visit *visit, struct atl_error *err)
         return atl_fail(err, ATL_E_ABSENT, NULL, "%s is not a store: %s: %s", visit->recover->store, chunks,
                         strerror(errno));
     visit_folder(visit, "", 0);
+    if (visit->locked > 0)
+        return atl_fail(err, ATL_E_DENIED, NULL,
+                        "snapshots with errors: %zu; not checked, because --key lacks their key: %zu",
+                        visit->failures, visit->locked);
     return visit->failures == 0
                ? ATL_OK
                : atl_fail(err, ATL_E_INVALID, NULL, "snapshots with errors: %zu", visit->failures);
@@ -118,14 +138,14 @@ static enum atl_code print_snapshot(const struct backup_recover *recover, const 
 
 enum atl_code backup_recover_list(const struct backup_recover *recover, struct atl_error *err)
 {
-    return visit_store(&(struct visit){recover, print_snapshot, 0}, err);
+    return visit_store(&(struct visit){.recover = recover, .run = print_snapshot}, err);
 }
 
 enum atl_code backup_recover_verify(const struct backup_recover *recover, struct atl_error *err)
 {
     if (recover->operands[0])
         return backup_recover_check(recover, recover->operands[0], err);
-    return visit_store(&(struct visit){recover, backup_recover_check, 0}, err);
+    return visit_store(&(struct visit){.recover = recover, .run = backup_recover_check}, err);
 }
 
 enum atl_code backup_recover_files(const struct backup_recover *recover, struct atl_error *err)

@@ -101,6 +101,7 @@ static enum atl_code send_entries(struct read_op *op, struct atl_error *err)
     ATL_PXAR_WRITER_AT_EXIT struct atl_pxar_writer *writer = atl_pxar_writer_new(&sink, false);
     ATL_FREE_AT_EXIT uint8_t *buffer = atl_realloc(NULL, BACKUP_FILES_BUFFER_BYTES);
     const struct atl_pxar_entry *entry = NULL;
+    atl_pxar_writer_allow_unsorted(writer); /* the official client puts .pxarexclude-cli last */
     while (code == ATL_OK && (code = atl_pxar_next(reader, &entry, err)) == ATL_OK && entry != NULL)
         code = copy_entry(reader, convert_entry(op, reader, entry), writer, buffer, err);
     return code == ATL_OK ? atl_pxar_finish(writer, err) : code;

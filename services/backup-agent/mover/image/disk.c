@@ -92,7 +92,7 @@ struct scan {
 static void mark_range(const struct scan *scan, uint64_t start, uint64_t end)
 {
     end = end < scan->size_bytes ? end : scan->size_bytes;
-    for (uint64_t i = start / BACKUP_IMAGE_CHUNK; i * BACKUP_IMAGE_CHUNK < end; i++)
+    for (uint64_t i = start / BACKUP_IMAGE_CHUNK; start < end && i * BACKUP_IMAGE_CHUNK < end; i++)
         scan->chunks[i] = true;
 }
 
@@ -128,9 +128,9 @@ static enum atl_code scan_export(const struct backup_image_disk *disk, struct sc
     return ATL_OK;
 }
 
-static void scan_file(int fd, const struct scan *scan)
+static void scan_file(int fd, uint64_t offset, const struct scan *scan)
 {
-    for (uint64_t at = 0; at < scan->size_bytes;) {
+    for (uint64_t at = offset; at < scan->size_bytes;) {
         off_t start = lseek(fd, (off_t)at, SEEK_DATA);
         if (start < 0 && errno == ENXIO)
             return;
@@ -144,38 +144,47 @@ static void scan_file(int fd, const struct scan *scan)
     }
 }
 
-static struct scan new_scan(const struct backup_image_disk *disk, const char *context,
-                            struct atl_arena *arena)
+static bool *new_flags(const struct backup_image_disk *disk, struct atl_arena *arena)
 {
-    uint64_t size = disk->spec->size_bytes;
-    return (struct scan){.context = context,
-                         .chunks = atl_arena_array(arena, bool, size / BACKUP_IMAGE_CHUNK + 1),
-                         .size_bytes = size};
+    return atl_arena_array(arena, bool, disk->spec->size_bytes / BACKUP_IMAGE_CHUNK + 1);
 }
 
-enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
-                                    struct atl_error *err)
+// NOLINTNEXTLINE(readability-non-const-parameter): the scan writes the flags
+enum atl_code backup_image_disk_map_range(const struct backup_image_disk *disk, uint64_t start, uint64_t end,
+                                          bool *has_data, struct atl_error *err)
 {
-    struct scan scan = new_scan(disk, LIBNBD_CONTEXT_BASE_ALLOCATION, arena);
-    scan.flag = LIBNBD_STATE_ZERO;
-    disk->has_data = scan.chunks;
+    struct scan scan = {.context = LIBNBD_CONTEXT_BASE_ALLOCATION,
+                        .flag = LIBNBD_STATE_ZERO,
+                        .chunks = has_data,
+                        .size_bytes = end,
+                        .reached = start};
     if (disk->nbd == NULL) {
-        scan_file(disk->spec->fd, &scan);
+        scan_file(disk->spec->fd, start, &scan);
         return ATL_OK;
     }
     enum atl_code code = scan_export(disk, &scan, err);
     /* This comes second: a cluster that the view has wrongly reported as zero was saved before that. */
     if (disk->spec->has_scratch_fd)
-        scan_file(disk->spec->scratch_fd, &scan);
+        scan_file(disk->spec->scratch_fd, start, &scan);
     return code;
+}
+
+enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
+                                    struct atl_error *err)
+{
+    disk->has_data = new_flags(disk, arena);
+    return backup_image_disk_map_range(disk, 0, disk->spec->size_bytes, disk->has_data, err);
 }
 
 enum atl_code backup_image_disk_changes(const struct backup_image_disk *disk, struct atl_arena *arena,
                                         const bool **ret_dirty, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *context = bitmap_context(disk);
-    struct scan scan = new_scan(disk, context, arena);
-    scan.flag = scan.value = 1;
+    struct scan scan = {.context = context,
+                        .flag = 1,
+                        .value = 1,
+                        .chunks = new_flags(disk, arena),
+                        .size_bytes = disk->spec->size_bytes};
     *ret_dirty = scan.chunks;
     return scan_export(disk, &scan, err);
 }
@@ -241,20 +250,28 @@ static int read_view(struct nbd_handle *nbd, uint64_t offset, uint8_t *data, siz
     return 0;
 }
 
-enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint64_t offset, void *data,
-                                     size_t size, bool *ret_zero, struct atl_error *err)
+enum atl_code backup_image_disk_peek(const struct backup_image_disk *disk, uint64_t offset, void *data,
+                                     size_t size, struct atl_error *err)
 {
-    *ret_zero = disk->has_data != NULL && !disk->has_data[offset / BACKUP_IMAGE_CHUNK];
-    if (*ret_zero)
-        return ATL_OK;
     if (disk->nbd == NULL)
         return read_file(disk->spec->fd, offset, data, size) ? ATL_OK : fail_disk(disk, "read", err);
     begin_request();
     if (!end_request(disk->spec->has_scratch_fd ? read_view(disk->nbd, offset, data, size)
                                                 : nbd_pread(disk->nbd, data, size, offset, 0)))
         return fail_disk(disk, "read", err);
-    trim_range(disk, offset, size);
     return ATL_OK;
+}
+
+enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint64_t offset, void *data,
+                                     size_t size, bool *ret_zero, struct atl_error *err)
+{
+    *ret_zero = disk->has_data != NULL && !disk->has_data[offset / BACKUP_IMAGE_CHUNK];
+    if (*ret_zero)
+        return ATL_OK;
+    enum atl_code code = backup_image_disk_peek(disk, offset, data, size, err);
+    if (code == ATL_OK)
+        trim_range(disk, offset, size);
+    return code;
 }
 
 /* --- writing --- */

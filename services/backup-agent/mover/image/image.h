@@ -43,6 +43,12 @@ ATL_MUST_CHECK enum atl_code backup_image_disk_open(struct backup_image_disk *di
 /* Fills has_data. Call it before the first read. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
                                                    struct atl_error *err);
+/* Sets the flags of the chunks with data in a range. `has_data` has one flag for each chunk of the disk. */
+ATL_MUST_CHECK enum atl_code backup_image_disk_map_range(const struct backup_image_disk *disk, uint64_t start,
+                                                         uint64_t end, bool *has_data, struct atl_error *err);
+/* Reads a chunk, and leaves it readable. */
+ATL_MUST_CHECK enum atl_code backup_image_disk_peek(const struct backup_image_disk *disk, uint64_t offset,
+                                                    void *data, size_t size, struct atl_error *err);
 /* Returns one flag for each chunk, from the disk's bitmap. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_changes(const struct backup_image_disk *disk,
                                                        struct atl_arena *arena, const bool **ret_dirty,
@@ -97,9 +103,12 @@ ATL_MUST_CHECK enum atl_code backup_image_store_describe(struct backup_image_job
 /* Reads from the backup of the job's disk with this index. Several threads call it at once. */
 typedef enum atl_code backup_image_read_fn(void *context, size_t disk, uint64_t offset, void *data,
                                            size_t size, struct atl_error *err);
+/* Returns the end of the chunk or cluster at an offset of such a disk. A hole has only zeros. */
+typedef uint64_t backup_image_extent_fn(void *context, size_t disk, uint64_t offset, bool *ret_is_hole);
 /* The action `serve`. Returns only after an error. */
 ATL_MUST_CHECK enum atl_code backup_image_serve(const struct backup_image_job *job,
-                                                backup_image_read_fn *read_backup, void *context,
+                                                backup_image_read_fn *read_backup,
+                                                backup_image_extent_fn *find_extent, void *context,
                                                 struct atl_error *err);
 
 #endif

@@ -22,6 +22,7 @@ enum {
     FIXED_NEWSTYLE = 1,
     REPLY_ACK = 1,
     REPLY_INFO = 3,
+    REPLY_META_CONTEXT = 4,
     EXPORT_READ_ONLY = 3, /* with "has flags" */
     CLIENTS_MAX = 128,
 };
@@ -29,9 +30,12 @@ enum {
 struct client {
     const struct backup_image_job *job;
     backup_image_read_fn *read_backup;
+    backup_image_extent_fn *find_extent;
     void *context;
     int fd;
     size_t disk;
+    bool is_structured;
+    bool has_allocation;
 };
 
 static atomic_int client_count;
@@ -69,6 +73,25 @@ static bool select_export(struct client *client, const uint8_t *data, size_t siz
     return false;
 }
 
+/* Answers an option other than GO. */
+static bool answer_option(struct client *client, const struct atl_nbd_option *option, const uint8_t *data)
+{
+    const struct __attribute__((packed)) {
+        uint32_t id;
+        char name[sizeof ATL_NBD_ALLOCATION];
+    } context = {htobe32(ATL_NBD_ALLOCATION_ID), ATL_NBD_ALLOCATION};
+    if (option->number == ATL_NBD_OPTION_STRUCTURED_REPLY) {
+        client->is_structured = true;
+        return reply_to_option(client, option->number, REPLY_ACK, "", 0);
+    }
+    if (option->number != ATL_NBD_OPTION_SET_META_CONTEXT || !client->is_structured)
+        return reply_to_option(client, option->number, REPLY_UNSUPPORTED, "", 0);
+    client->has_allocation = atl_nbd_option_wants_allocation(data, option->size);
+    return (!client->has_allocation ||
+            reply_to_option(client, option->number, REPLY_META_CONTEXT, &context, sizeof context - 1)) &&
+           reply_to_option(client, option->number, REPLY_ACK, "", 0);
+}
+
 static bool negotiate(struct client *client)
 {
     const struct __attribute__((packed)) {
@@ -83,27 +106,58 @@ static bool negotiate(struct client *client)
            receive(client, data, option.size)) {
         if (option.number == ATL_NBD_OPTION_GO)
             return select_export(client, data, option.size);
-        if (!reply_to_option(client, option.number, REPLY_UNSUPPORTED, "", 0))
+        if (!answer_option(client, &option, data))
             break;
     }
     return false;
 }
 
 /* A backup that cannot be read ends the process, and with it the restore. */
-static bool answer_request(const struct client *client)
+static bool answer_read(const struct client *client, const struct atl_nbd_read *range)
 {
-    uint8_t request[ATL_NBD_REQUEST], reply[ATL_NBD_REPLY];
-    struct atl_nbd_read range;
+    uint8_t head[ATL_NBD_DATA_HEAD];
     struct atl_error error = {0};
-    if (!receive(client, request, sizeof request) ||
-        !atl_nbd_read_decode(request, client->job->disks[client->disk].spec->size_bytes, &range))
-        return false;
-    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(range.size + 1);
-    if (client->read_backup(client->context, client->disk, range.offset, data, range.disk_size, &error) !=
+    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(range->size + 1);
+    if (client->read_backup(client->context, client->disk, range->offset, data, range->disk_size, &error) !=
         ATL_OK)
         backup_image_exit(&error);
-    atl_nbd_reply_encode(&range, 0, reply);
-    return atl_write_all(client->fd, reply, sizeof reply) && atl_write_all(client->fd, data, range.size);
+    if (client->is_structured)
+        atl_nbd_data_head_encode(range, head);
+    else
+        atl_nbd_reply_encode(range, 0, head);
+    return atl_write_all(client->fd, head, client->is_structured ? ATL_NBD_DATA_HEAD : ATL_NBD_REPLY) &&
+           atl_write_all(client->fd, data, range->size);
+}
+
+/* The last extent of the disk includes the padding of its last sector. */
+static bool answer_status(const struct client *client, const struct atl_nbd_read *range)
+{
+    uint8_t reply[ATL_NBD_STATUS_REPLY];
+    const uint64_t end = range->offset + range->disk_size;
+    bool is_hole = false;
+    uint64_t reached = client->find_extent(client->context, client->disk, range->offset, &is_hole);
+    while (reached < end) {
+        bool is_next_hole = false;
+        const uint64_t next = client->find_extent(client->context, client->disk, reached, &is_next_hole);
+        if (is_next_hole != is_hole)
+            break;
+        reached = next;
+    }
+    atl_nbd_status_encode(range, (uint32_t)(reached < end ? reached - range->offset : range->size), is_hole,
+                          reply);
+    return atl_write_all(client->fd, reply, sizeof reply);
+}
+
+static bool answer_request(const struct client *client)
+{
+    const uint64_t disk_bytes = client->job->disks[client->disk].spec->size_bytes;
+    uint8_t request[ATL_NBD_REQUEST];
+    struct atl_nbd_read range;
+    if (!receive(client, request, sizeof request))
+        return false;
+    if (client->has_allocation && atl_nbd_status_decode(request, disk_bytes, &range))
+        return answer_status(client, &range);
+    return atl_nbd_read_decode(request, disk_bytes, &range) && answer_read(client, &range);
 }
 
 static void *serve_client(void *user)
@@ -136,9 +190,10 @@ static enum atl_code restore_disk(const struct client *source, size_t index, str
 }
 
 enum atl_code backup_image_serve(const struct backup_image_job *job, backup_image_read_fn *read_backup,
-                                 void *context, struct atl_error *err)
+                                 backup_image_extent_fn *find_extent, void *context, struct atl_error *err)
 {
-    struct client next = {.job = job, .read_backup = read_backup, .context = context};
+    struct client next = {
+        .job = job, .read_backup = read_backup, .find_extent = find_extent, .context = context};
     for (size_t i = 0; i < job->disk_count; i++) {
         enum atl_code code = job->disks[i].spec->has_fd ? restore_disk(&next, i, err) : ATL_OK;
         if (code != ATL_OK)

@@ -51,10 +51,81 @@ static enum atl_code read_chunk(void *context, uint64_t offset, void *data, size
                                   err);
 }
 
-static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_backup *backup,
-                                 struct backup_image_disk *disk, uint64_t before_bytes, struct atl_error *err)
+/* The disk, and the previous backup that its bitmap refers to. */
+struct tail {
+    const struct backup_image_disk *disk;
+    const struct atl_pbs_index *previous;
+    const struct atl_pbs_key *key;
+    const bool *dirty;
+};
+
+/*
+ * Shrinking an image and growing it again erases its end, and marks nothing in the bitmap. Behind the cut,
+ * each chunk that is not dirty is then a hole. So this compares those chunks with the previous backup, from
+ * the end up to the first one with data, which may hold the cut. Errors: CONFLICT one differs.
+ */
+static enum atl_code check_tail(const struct tail *tail, struct atl_error *err)
+{
+    enum { WINDOW_CHUNKS = 256 };
+    const struct atl_pbs_index *index = tail->previous;
+    ATL_FREE_AT_EXIT bool *has_data = atl_alloc0(index->count + 1);
+    ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(BACKUP_IMAGE_CHUNK);
+    struct atl_pbs_digest digest = {0};
+    size_t digest_size = 0;
+    for (size_t mapped = index->count, i = index->count; i-- > 0;) {
+        const uint64_t start = atl_pbs_index_start(index, i);
+        const size_t size = atl_pbs_index_length(index, i);
+        enum atl_code code = ATL_OK;
+        if (tail->dirty[i])
+            continue;
+        if (i < mapped) {
+            mapped = i / WINDOW_CHUNKS * WINDOW_CHUNKS;
+            code = backup_image_disk_map_range(tail->disk, atl_pbs_index_start(index, mapped), start + size,
+                                               has_data, err);
+        }
+        if (code == ATL_OK && has_data[i])
+            code = backup_image_disk_peek(tail->disk, start, data, size, err);
+        if (code != ATL_OK)
+            return code;
+        if (has_data[i] || size != digest_size)
+            digest = atl_pbs_digest_of(tail->key, data, size);
+        digest_size = size;
+        if (!atl_pbs_digest_equal(&digest, &index->digests[i]))
+            return ATL_E_CONFLICT;
+        if (has_data[i])
+            break;
+    }
+    return ATL_OK;
+}
+
+/* Sets image->dirty if the disk has a bitmap that describes its changes since the previous backup. */
+static enum atl_code find_changes(struct backup_image_job *job, struct atl_pbs_backup *backup,
+                                  struct tail *tail, struct atl_pbs_image *image, struct atl_error *err)
 {
     const struct atl_pbs_manifest *previous = atl_pbs_backup_previous(backup);
+    if (tail->disk->spec->bitmap == NULL || previous == NULL || previous->snapshot.time != image->dirty_since)
+        return ATL_OK;
+    enum atl_code code = atl_pbs_backup_previous_index(backup, image->name, &tail->previous, err);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    if (tail->previous->size != image->size || tail->previous->chunk_size != ATL_PBS_CHUNK_BYTES)
+        return ATL_OK;
+    code = backup_image_disk_changes(tail->disk, &job->arena, &tail->dirty, err);
+    if (code == ATL_OK)
+        code = check_tail(tail, err);
+    if (code == ATL_OK)
+        image->dirty = tail->dirty;
+    if (code != ATL_E_CONFLICT)
+        return code;
+    backup_image_log("%s: the disk has changes that its bitmap lacks, as after shrinking the image",
+                     tail->disk->spec->device);
+    return ATL_OK;
+}
+
+static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_backup *backup,
+                                 const struct atl_pbs_key *key, struct backup_image_disk *disk,
+                                 uint64_t before_bytes, struct atl_error *err)
+{
     struct transfer transfer = {.job = job, .disk = disk, .before_bytes = before_bytes};
     struct atl_pbs_written written = {0};
     struct atl_pbs_image image = {.name = index_name(job, disk),
@@ -63,10 +134,8 @@ static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_ba
                                   .dirty_since = disk->spec->base_time,
                                   .progress = on_progress,
                                   .context = &transfer};
-    enum atl_code code = ATL_OK;
-    if (disk->spec->bitmap != NULL && previous != NULL && previous->snapshot.time == image.dirty_since)
-        code = backup_image_disk_changes(disk, &job->arena, &image.dirty, err);
-    else
+    enum atl_code code = find_changes(job, backup, &(struct tail){.disk = disk, .key = key}, &image, err);
+    if (code == ATL_OK && image.dirty == NULL)
         code = backup_image_disk_map(disk, &job->arena, err);
     if (code == ATL_OK)
         code = atl_pbs_backup_add_image(backup, &image, &written, err);
@@ -103,7 +172,7 @@ enum atl_code backup_image_store_write(struct backup_image_job *job, struct atl_
     if (code == ATL_OK)
         code = add_text(backup, FIREWALL_BLOB, job->spec->contents->firewall, err);
     for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
-        code = write_image(job, backup, &job->disks[i], done_bytes, err);
+        code = write_image(job, backup, place.key, &job->disks[i], done_bytes, err);
         done_bytes += job->disks[i].spec->size_bytes;
     }
     if (code == ATL_OK)
@@ -212,6 +281,19 @@ static enum atl_code read_view(void *context, size_t disk, uint64_t offset, void
     return atl_pbs_view_read(((struct atl_pbs_view **)context)[disk], offset, data, size, err);
 }
 
+static uint64_t find_chunk(void *context, size_t disk, uint64_t offset, bool *ret_is_hole)
+{
+    const struct atl_pbs_view *view = ((struct atl_pbs_view **)context)[disk];
+    const struct atl_pbs_index *index = atl_pbs_view_index(view);
+    if (offset >= index->size) { /* the read reports it */
+        *ret_is_hole = false;
+        return UINT64_MAX;
+    }
+    const size_t position = atl_pbs_index_find(index, offset);
+    *ret_is_hole = atl_pbs_view_is_hole(view, position);
+    return atl_pbs_index_start(index, position) + atl_pbs_index_length(index, position);
+}
+
 enum atl_code backup_image_store_serve(struct backup_image_job *job, struct atl_error *err)
 {
     static const struct atl_pbs_view_options options = {.cache_chunks = 32, .read_ahead = 4};
@@ -220,5 +302,5 @@ enum atl_code backup_image_store_serve(struct backup_image_job *job, struct atl_
     enum atl_code code = open_reader(job, &reader, err);
     for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
         code = atl_pbs_view_open(reader, index_name(job, &job->disks[i]), &options, &views[i], err);
-    return code == ATL_OK ? backup_image_serve(job, read_view, views, err) : code;
+    return code == ATL_OK ? backup_image_serve(job, read_view, find_chunk, views, err) : code;
 }

@@ -190,6 +190,13 @@ static enum atl_code read_served(void *context, size_t disk, uint64_t offset, vo
     return atl_vma_image_read(served->image, served->ids[disk], offset, data, size, err);
 }
 
+static uint64_t find_cluster(void *context, size_t disk, uint64_t offset, bool *ret_is_hole)
+{
+    const struct served *served = context;
+    *ret_is_hole = atl_vma_image_is_hole(served->image, served->ids[disk], offset);
+    return (offset / ATL_VMA_CLUSTER + 1) * ATL_VMA_CLUSTER;
+}
+
 enum atl_code backup_image_vma_serve(struct backup_image_job *job, struct atl_error *err)
 {
     struct served *served = atl_arena_new(&job->arena, struct served);
@@ -197,5 +204,5 @@ enum atl_code backup_image_vma_serve(struct backup_image_job *job, struct atl_er
     enum atl_code code = atl_vma_image_open(job->archive, &served->image, err);
     for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
         code = find_device(atl_vma_image_header(served->image), &job->disks[i], &served->ids[i], err);
-    return code == ATL_OK ? backup_image_serve(job, read_served, served, err) : code;
+    return code == ATL_OK ? backup_image_serve(job, read_served, find_cluster, served, err) : code;
 }
