@@ -11,11 +11,13 @@ import signal
 import socket
 import ssl
 import subprocess
+import threading
 import unittest
 import zipfile
 from http.client import IncompleteRead
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import support_path  # noqa: F401
 from support.backup_store import DISK, StoreClient, pbsblob, pbswire
@@ -181,6 +183,111 @@ class BackupStore(unittest.TestCase):
         self.assertIn(b" 400 ", self.send_raw(b"GET / HTTP/1.1\r\nA: " + b"a" * 20000))
         self.assertIn(b" 400 ", self.send_raw(b"POST /api2/json/access/ticket HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n"))
 
+    def test_a_session_ends_when_its_account_loses_the_access(self) -> None:
+        def is_open(session: pbswire.Session) -> bool:
+            try:
+                return session.call("GET", "/speedtest")[0] > 0
+            except (pbswire.Refused, OSError):
+                return False
+        rest, admin, path = self.env.rest, self.create("revoked"), "/datastore/revoked"
+        revoke = {"gone@pve": lambda user: rest.delete(f"/access/users/{user}"),
+                  "disabled@pve": lambda user: rest.put(f"/access/users/{user}", enable=0),
+                  "token@pve": lambda user: rest.delete(f"/access/users/{user}/token/backup"),
+                  "role@pve": lambda user: rest.put("/access/acl", path=path, users=user, roles="PVEDatastoreUser", delete=1),
+                  "kept@pve": lambda user: rest.put(f"/access/users/{user}", comment="no reason to end a session")}
+        sessions = {}
+        for number, user in enumerate(revoke):
+            client, name = self.client("revoked", self.make_token(user, path, "PVEDatastoreUser")), str(100 + number)
+            client.back_up(name, NOON, b"old")
+            sessions[user] = [self.enterContext(contextlib.closing(session)) for session in (
+                client.begin(name, NOON + 1), client.session("reader", backup_type="vm", backup_id=name, backup_time=NOON))]
+        rest.post("/access/users", userid="ticket@pve", password="the first one")
+        rest.put("/access/acl", path=path, users="ticket@pve", roles="PVEDatastoreUser")
+        client = StoreClient(self.env.node.address, PORT, "revoked", "ticket@pve", "the first one")
+        sessions["ticket@pve"] = [self.enterContext(contextlib.closing(client.begin("110", NOON)))]
+        owner = Rest(self.env.node.url, self.env.ca)
+        owner.login("ticket@pve", "the first one")
+        revoke["ticket@pve"] = lambda user: owner.put("/access/password", userid=user, password="the second one",
+                                                      **{"confirmation-password": "the first one"})
+        self.env.wait_restarted(self.env.kill("backup-agent"), 60)
+        self.assertTrue(all(is_open(session) for pair in sessions.values() for session in pair))
+        for user, call in revoke.items():
+            call(user)
+        kept, reader = sessions.pop("kept@pve")
+        for user, pair in sessions.items():
+            wait_for(f"the end of the sessions of {user}", 20, lambda: not any(map(is_open, pair)), 0.2)
+        entry, _ = pbswire.backup_disk(kept, DISK, b"new")
+        self.assertEqual((pbswire.finish(kept, "104", NOON + 1, [entry]), is_open(reader)), (200, True))
+        self.assertEqual([row["backup-id"] for row in admin.must("GET", "snapshots") if row["backup-time"] > NOON], ["104"])
+
+    def test_an_encrypted_upload_cannot_claim_the_plain_chunk_of_another_account(self) -> None:
+        admin, secret, key = self.create("claimed"), os.urandom(1000), bytes(32)
+        admin.back_up("100", NOON, secret)
+        admin.must("POST", "namespace", name="own")
+        other = self.client("claimed", self.make_token("max@pve", "/datastore/claimed/own", "PVEDatastoreUser"))
+        digest = pbsblob.digest(secret)
+        with contextlib.closing(other.begin("100", NOON, ns="own")) as session:
+            wid = session.call("POST", "/fixed_index", both={"archive-name": DISK, "size": 1000})[1]
+            self.assertEqual(session.put_chunk("fixed", wid, bytes(1000), key, digest=digest.hex())[0], 400)
+            csum = hashlib.sha256(digest).hexdigest()
+            session.call("PUT", "/fixed_index", both={"wid": wid, "digest-list": [digest.hex()], "offset-list": [0]})
+            session.call("POST", "/fixed_close", both={"wid": wid, "chunk-count": 1, "size": 1000, "csum": csum})
+            entry = {"filename": DISK, "crypt-mode": "encrypt", "size": 1000, "csum": csum}
+            with contextlib.suppress(pbswire.Refused):
+                pbswire.finish(session, "100", NOON, [entry], key)
+        self.assertEqual((other.times("100", ns="own"), admin.restore("100", NOON)), ([], secret))
+
+    def test_the_server_pings_while_it_looks_for_chunks(self) -> None:
+        client = self.create("slow")
+        with contextlib.closing(client.begin("100", NOON)) as session, open(self.folder("slow") / ".atoll/sweep.lock") as lock:
+            entry, _ = pbswire.backup_disk(session, DISK, b"disk")
+            fcntl.flock(lock, fcntl.LOCK_EX)  # the commit waits for this before its first lookup
+            threading.Timer(8, fcntl.flock, (lock, fcntl.LOCK_UN)).start()
+            events, receive = [], session.conn.receive_data
+            with mock.patch.object(session.conn, "receive_data", lambda data: events.extend(new := receive(data)) or new):
+                self.assertEqual(pbswire.finish(session, "100", NOON, [entry]), 200)
+        self.assertIn("PingReceived", [type(event).__name__ for event in events])
+
+    def test_monitoring_sees_the_stores_and_their_tasks_within_its_privileges(self) -> None:
+        def get(client: StoreClient, path: str, **params: Any) -> Any:
+            status, data = client.rest("GET", path, **params)
+            self.assertEqual(status, 200, data)
+            return data
+        admin = self.create("watched", gc_schedule="2200-01-01")
+        self.create("hidden")
+        auditor = self.client("watched", self.make_token("zoe@pve", "/datastore/watched", "PVEAuditor"))
+        self.assertEqual((get(auditor, "/admin/gc")[0]["upid"], auditor.must("GET", "gc")["disk-bytes"]), (None, 0))
+        admin.must("POST", "namespace", name="deep")
+        for second, ns in ((0, ""), (1, ""), (0, "deep")):
+            admin.back_up("100", NOON + second, b"disk", ns=ns)
+        self.finish(collection := admin.ask("POST", "gc"))
+        usage, = get(auditor, "/status/datastore-usage")
+        self.assertEqual((usage["store"], usage["total"] > usage["avail"] > 0), ("watched", True))
+        self.assertEqual((usage["gc-status"]["upid"], usage["gc-status"]["disk-bytes"]),
+                         (collection[1], (self.folder("watched") / admin.chunk_path(b"disk")).stat().st_size))
+        self.assertEqual(auditor.must("GET", "status", verbose=1)["counts"]["vm"], {"groups": 2, "snapshots": 3})
+        self.assertEqual([(row["name"], row["gc-schedule"]) for row in get(auditor, "/config/datastore")],
+                         [("watched", "2200-01-01")])
+        self.assertEqual(get(auditor, "/nodes"), [{"node": self.env.name}])
+        self.assertEqual((auditor.rest("GET", "/nodes/localhost/status")[0], get(auditor, "/nodes/localhost/tasks")), (403, []))
+        self.env.rest.put("/access/acl", path=f"/nodes/{self.env.name}", users="zoe@pve", roles="PVEAuditor")
+        node = get(auditor, "/nodes/localhost/status")
+        self.assertEqual((node["info"]["fingerprint"], len(node["loadavg"])), (self.fingerprint(), 3))
+        self.assertTrue(node["root"]["total"] > 0 and node["memory"]["total"] > 0, node)
+        task, = get(auditor, "/nodes/localhost/tasks", store="watched", typefilter="gc")
+        self.assertEqual((task["upid"], task["status"]), (collection[1], "OK"))
+        self.assertNotEqual(auditor.rest("DELETE", f"/nodes/localhost/tasks/{task['upid']}")[0], 200)
+
+    def test_a_new_storage_names_the_namespaces_that_hold_backups(self) -> None:
+        client, rest = self.create("old"), self.env.rest
+        client.must("POST", "namespace", name="lost")
+        client.back_up("100", NOON, b"disk", ns="lost")
+        for storage in ("empty", "found"):
+            self.addCleanup(rest.delete, f"/storage/{storage}")
+        self.assertIn("atoll storage update empty --namespace lost", self.task("old", "connect", storage="empty"))
+        self.assertNotIn("storage update", self.task("old", "connect", storage="found", namespace="lost"))
+        self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", "found", "content"))], [NOON])
+
     def test_space_returns_after_a_prune_and_a_running_backup_keeps_its_chunks(self) -> None:
         client, folder = self.create("pruned", gc_delay=0), self.folder("pruned")
         disks = [os.urandom(100) for _ in range(3)]
@@ -221,7 +328,8 @@ class BackupStore(unittest.TestCase):
         session = client.begin("100", NOON + 3)
         self.assertEqual(session.call("GET", "/previous", {"archive-name": DISK})[0], 200)
         entry, _ = pbswire.backup_disk(session, DISK, disk, {pbsblob.digest(disk)})
-        chunk.unlink()
+        chunk.write_bytes(chunk.read_bytes()[:-1])
+        self.assertRaises(TaskError, self.task, "damaged", "verify")
         self.assertNotEqual(pbswire.finish(session, "100", NOON + 3, [entry]), 200)
         session.close()
         self.assertEqual(client.back_up("100", NOON + 3, disk), 1)  # the last snapshot is no base any more
@@ -336,6 +444,8 @@ class BackupStore(unittest.TestCase):
         self.client("first").back_up("100", NOON, b"disk", ns=rest.get("/storage/first")["namespace"])
         rest.post(self.path("second", "sync"), id="in", remote="first")
         rest.post(self.path("second", "sync"), id="out", remote="third", direction="push")
+        self.assertEqual([(row["id"], row["sync-direction"]) for row in self.client("second").rest("GET", "/admin/sync")[1]],
+                         [("in", "pull"), ("out", "push")])
         for job, storage in (("in", "second"), ("out", "third")):
             self.task("second", "sync", job, "run")
             self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", storage, "content"))], [NOON])

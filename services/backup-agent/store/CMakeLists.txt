@@ -16,8 +16,9 @@ atl_library(backup_store_data data/chunks.c data/datastore.c data/files.c data/s
   work/collect.c work/move.c work/prune.c work/verify.c work/work.c LIBS backup_store_core atl_io Threads::Threads)
 
 atl_service(backup-store helper/main.c helper/query.c helper/task.c helper/task_create.c
-  server/access.c server/call.c server/connection.c server/h2.c server/rest.c server/rest_files.c server/rest_groups.c
-  server/rest_jobs.c server/rest_snapshots.c server/session.c server/socket.c sync/copy.c sync/sync.c
+  server/access.c server/call.c server/connection.c server/guard.c server/h2.c server/rest.c server/rest_files.c
+  server/rest_groups.c server/rest_jobs.c server/rest_snapshots.c server/rest_status.c server/session.c
+  server/socket.c sync/copy.c sync/sync.c
   LIBS backup_store_data backup_browse atl_pbs PkgConfig::STORE_SERVER)
 add_dependencies(atoll-backup-agent atoll-backup-store)
 add_subdirectory(tests)

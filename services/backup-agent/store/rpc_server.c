@@ -6,6 +6,7 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/store/v1/identity.msg.h"
 #include "core/store/rights.h"
+#include "pure/assertion.h"
 #include "store/stores.h"
 
 #define CACHE_STEP (10 * ATL_MS)
@@ -16,33 +17,61 @@ struct login_op { /* lives as long as the request */
     struct backup_stores *stores;
     struct atl_request *request;
     int pid;
-    const char *user;
-    const char *token;
+    const char *user; /* that logs in with a password */
+    ProtobufCBinaryData assertion;
     struct atl_revision revision; /* of the tree that accepted the credentials */
     unsigned int steps;
 };
 
-static void reply_admission(const struct login_op *op)
+static void add_stores(Atoll__Datastore__V1__Admission *reply, const Atoll__Datastore__V1__StoresFile *file,
+                       struct atl_subject *subject, struct atl_arena *arena)
 {
-    struct atl_arena *arena = atl_request_arena(op->request);
-    const Atoll__Datastore__V1__StoresFile *file = op->stores->file;
-    struct atl_subject subject;
-    struct atl_error error = {0};
-    if (atl_subject_init(&subject, atl_authorizer_acl(op->stores->agent->authorizer), op->user, op->token,
-                         atl_clock_wall_seconds(), arena, &error) != ATL_OK) {
-        atl_request_fail(op->request, &error, NULL);
-        return;
-    }
-    Atoll__Datastore__V1__Admission reply = pb_datastore_admission();
-    reply.user = op->token != NULL ? atl_arena_format(arena, "%s!%s", op->user, op->token)
-                                   : atl_arena_strdup(arena, op->user);
     size_t capacity = 0;
     for (size_t i = 0; i < file->n_stores; i++) {
         Atoll__Datastore__V1__AdmittedStore *admitted = pb_datastore_admitted_store_new(arena);
         admitted->store = file->stores[i];
-        if (backup_rights_collect(&subject, admitted, arena))
-            pb_datastore_admission_add_store(&reply, arena, &capacity, admitted);
+        if (!backup_rights_collect(subject, admitted, arena))
+            continue;
+        for (size_t k = 0; k < file->n_syncs; k++)
+            if (strcmp(file->syncs[k]->store, admitted->store->store) == 0)
+                pb_datastore_admitted_store_add_sync(admitted, arena, NULL, file->syncs[k]);
+        pb_datastore_admission_add_store(reply, arena, &capacity, admitted);
     }
+}
+
+/* config-store has signed the assertion, and only this agent and its helper have held it since. */
+static enum atl_code identify(const struct login_op *op, struct atl_subject *ret_subject,
+                              struct atl_error *err)
+{
+    const struct atl_authorizer *authorizer = op->stores->agent->authorizer;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    struct atl_assertion claims;
+    enum atl_code code = atl_assertion_read(op->assertion.data, op->assertion.len, arena, &claims, err);
+    if (code != ATL_OK)
+        return code;
+    if (atl_authorizer_is_logged_out(authorizer, claims.session))
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the session has ended with a logout");
+    return backup_rights_identify(atl_authorizer_acl(authorizer), &claims, atl_clock_wall_seconds(), arena,
+                                  ret_subject, err);
+}
+
+static void reply_admission(const struct login_op *op)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const char *node = atl_arena_format(arena, "/nodes/%s", op->stores->agent->node);
+    struct atl_subject subject = {0};
+    struct atl_error error = {0};
+    if (identify(op, &subject, &error) != ATL_OK) {
+        atl_request_fail(op->request, &error, NULL);
+        return;
+    }
+    Atoll__Datastore__V1__Admission reply = pb_datastore_admission();
+    pb_datastore_admission_set_user(&reply, subject.token != NULL ? subject.token : subject.user);
+    pb_datastore_admission_set_assertion(&reply, op->assertion.data, op->assertion.len);
+    pb_datastore_admission_set_audits_node(
+        &reply, atl_subject_may(&subject, node, 0, atl_priv_from_text("Sys.Audit")));
+    reply.fingerprint = backup_listener_describe(op->stores, arena)->fingerprint;
+    add_stores(&reply, op->stores->file, &subject, arena);
     if (reply.n_store > 0)
         backup_listener_trust(op->stores->listener, op->pid);
     atl_request_reply(op->request, &reply.base);
@@ -74,9 +103,9 @@ static void on_authenticated(const struct atl_reply *reply, void *user)
         return;
     }
     const Atoll__Store__V1__AuthenticateReply *output = (const void *)reply->output;
-    struct atl_arena *arena = atl_request_arena(op->request);
-    op->user = atl_arena_strdup(arena, output->user);
-    op->token = output->token != NULL ? atl_arena_strdup(arena, output->token) : NULL;
+    op->assertion.data = atl_arena_alloc(atl_request_arena(op->request),
+                                         protobuf_c_message_get_packed_size(&output->assertion->base));
+    op->assertion.len = protobuf_c_message_pack(&output->assertion->base, op->assertion.data);
     op->revision = reply->revision;
     await_cache(op->request, false, op);
 }
@@ -99,6 +128,22 @@ static void handle_admit(struct atl_request *request, const ProtobufCMessage *in
     pb_store_authenticate_request_set_write(&question, params->write);
     (void)atl_bus_call(op->stores->agent->bus, &atl_rpc_store_v1_Identity_Authenticate, &question.base,
                        &(const struct atl_call_options){.parent = request}, on_authenticated, op);
+}
+
+static void handle_readmit(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Datastore__V1__ReadmitRequest *params = (const void *)input;
+    struct login_op *op = new_op(user, request, params->pid);
+    struct atl_assertion claims;
+    struct atl_error error = op->stores->file_error;
+    op->assertion = params->assertion;
+    if (error.code != ATL_OK || atl_assertion_read(op->assertion.data, op->assertion.len,
+                                                   atl_request_arena(request), &claims, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    op->revision = (struct atl_revision){.epoch = claims.epoch, .number = claims.number};
+    await_cache(request, false, op);
 }
 
 static void on_logged_in(const struct atl_reply *reply, void *user)
@@ -199,6 +244,7 @@ static void handle_add_store(struct atl_request *request, const ProtobufCMessage
 void backup_serve_store_server(struct backup_stores *stores)
 {
     static const struct atl_handler handlers[] = {{"Admit", handle_admit},
+                                                  {"Readmit", handle_readmit},
                                                   {"IssueTicket", handle_issue_ticket},
                                                   {"StartJob", handle_start_job},
                                                   {"AddStore", handle_add_store}};

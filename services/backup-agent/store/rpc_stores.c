@@ -45,6 +45,7 @@ static void handle_create(struct atl_request *request, const ProtobufCMessage *i
         atl_request_fail(request, &error, NULL);
         return;
     }
+    job.namespace_ = params->namespace_;
     if (params->storage != NULL)
         plan_storage(stores, request, params->storage, params->server, &job);
     backup_task_reply(stores->agent, request, BACKUP_TASK_CREATE, store.store, &job.base);
@@ -58,6 +59,7 @@ static void handle_connect(struct atl_request *request, const ProtobufCMessage *
     job.store = backup_stores_need(stores->file, request, params->store);
     if (job.store == NULL)
         return;
+    job.namespace_ = params->namespace_;
     plan_storage(stores, request, params->storage, params->server, &job);
     backup_task_reply(stores->agent, request, BACKUP_TASK_CONNECT, params->store, &job.base);
 }

@@ -86,3 +86,28 @@ bool backup_rights_hold_below(const Atoll__Datastore__V1__AdmittedStore *admitte
             rights &= admitted->grant[i]->rights & admitted->grant[i]->below;
     return (rights & right) != 0;
 }
+
+enum atl_code backup_rights_identify(const struct atl_acl *acl, const struct atl_assertion *claims,
+                                     int64_t now, struct atl_arena *arena, struct atl_subject *ret_subject,
+                                     struct atl_error *err)
+{
+    const char *id =
+        claims->token != NULL ? atl_arena_format(arena, "%s!%s", claims->user, claims->token) : claims->user;
+    const struct atl_user *user = atl_acl_user(acl, claims->user);
+    /* atl_subject_init() accepts root@pam in any state. */
+    bool is_locked_out = user != NULL && (!user->enabled || (user->expire != 0 && user->expire <= now));
+    if (is_locked_out || atl_acl_stamp(acl, id) != claims->stamp)
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "'%s' is disabled, removed or has new credentials",
+                        id);
+    return atl_subject_init(ret_subject, acl, claims->user, claims->token, now, arena, err);
+}
+
+bool backup_rights_remain(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns,
+                          const Atoll__Datastore__V1__Admission *later)
+{
+    unsigned int needed = backup_rights_on(admitted, ns) & (BACKUP_RIGHT_WRITE | BACKUP_RIGHT_ADMIN);
+    for (size_t i = 0; i < later->n_store; i++)
+        if (strcmp(later->store[i]->store->store, admitted->store->store) == 0)
+            return (backup_rights_on(later->store[i], ns) & needed) == needed;
+    return false;
+}

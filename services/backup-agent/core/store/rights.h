@@ -4,12 +4,25 @@
 
 #include "atoll/datastore/v1/server.pb-c.h"
 #include "pure/acl.h"
+#include "pure/assertion.h"
 
 enum backup_right {
     BACKUP_RIGHT_LIST = 1,  /* Datastore.Audit: list all groups */
     BACKUP_RIGHT_WRITE = 2, /* Datastore.AllocateSpace: back up; list, read and annotate own groups */
     BACKUP_RIGHT_ADMIN = 4, /* Datastore.Allocate: everything; it sets the other bits too */
 };
+
+/*
+ * Checks that the account of an assertion is still valid and has the same password or secret. The assertion
+ * itself may have expired. Errors: UNAUTHENTICATED.
+ */
+ATL_MUST_CHECK enum atl_code backup_rights_identify(const struct atl_acl *acl,
+                                                    const struct atl_assertion *claims, int64_t now,
+                                                    struct atl_arena *arena, struct atl_subject *ret_subject,
+                                                    struct atl_error *err);
+/* True if a later admission still has the rights to read and write that `admitted` has on the namespace. */
+bool backup_rights_remain(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns,
+                          const Atoll__Datastore__V1__Admission *later);
 
 /* Fills the grants of `admitted` from the rules at and below /datastore/STORE. False: no right at all. */
 bool backup_rights_collect(struct atl_subject *subject, Atoll__Datastore__V1__AdmittedStore *admitted,

@@ -102,6 +102,18 @@ static enum atl_code folder_locate(void *self, const struct atl_pbs_digest *dige
     return ATL_OK;
 }
 
+static enum atl_code folder_measure(void *self, const struct atl_pbs_digest *digest, uint64_t *ret_bytes,
+                                    struct atl_error *err)
+{
+    const struct folder *folder = self;
+    struct chunk_path path = path_of(digest, BACKUP_CHUNK_GOOD);
+    struct stat status;
+    if (fstatat(folder->fd, path.text, &status, 0) != 0)
+        return backup_fail_errno(err, "find the chunk", path.text);
+    *ret_bytes = (uint64_t)status.st_size;
+    return ATL_OK;
+}
+
 static enum atl_code folder_read(void *self, const struct atl_pbs_digest *digest, struct atl_buf *blob,
                                  struct atl_error *err)
 {
@@ -258,6 +270,7 @@ const struct backup_chunk_driver backup_chunks_in_folder = {
     .open = folder_open,
     .close = folder_close,
     .locate = folder_locate,
+    .measure = folder_measure,
     .read = folder_read,
     .stage = folder_stage,
     .settle = folder_settle,

@@ -28,6 +28,8 @@ struct backup_chunk_driver {
     /* Reading in the order of the positions is fastest. A replaced chunk has another position. */
     enum atl_code (*locate)(void *self, const struct atl_pbs_digest *digest, uint64_t *ret_position,
                             struct atl_error *err);
+    enum atl_code (*measure)(void *self, const struct atl_pbs_digest *digest, uint64_t *ret_bytes,
+                             struct atl_error *err);
     /* Replaces the content of `blob`. Also fails with INVALID: the medium cannot return the chunk. */
     enum atl_code (*read)(void *self, const struct atl_pbs_digest *digest, struct atl_buf *blob,
                           struct atl_error *err);

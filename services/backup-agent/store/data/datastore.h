@@ -17,7 +17,8 @@
 #define BACKUP_GC_LOCK    ".atoll/gc.lock"
 #define BACKUP_SWEEP_LOCK ".atoll/sweep.lock"
 #define BACKUP_EDIT_LOCK  ".atoll/edit.lock"
-#define BACKUP_GC_STATUS  "gc-status" /* in .atoll */
+#define BACKUP_BAD_TALLY  ".atoll/bad-tally" /* grows by one byte for each chunk that is marked bad */
+#define BACKUP_GC_STATUS  "gc-status"        /* in .atoll */
 
 /* A session that has just ended may hold its locks for a moment longer. */
 enum { BACKUP_LOCK_WAIT_MS = 3000, BACKUP_NOTES_BYTES_MAX = 65536 };

@@ -14,7 +14,7 @@
 #include "pure/upid.h"
 
 enum { STAGED_MAX = 4096, GROUP_ATTEMPTS = 3 };
-enum { CHUNK_PINNED = 1, CHUNK_TAKEN = 2, CHUNK_USED = 4 };
+enum { CHUNK_PINNED = 1, CHUNK_TAKEN = 2, CHUNK_USED = 4, CHUNK_FOUND = 8 };
 
 struct backup_writer {
     const struct backup_store *store;
@@ -26,6 +26,9 @@ struct backup_writer {
     const char *folder; /* of the session */
     int group_fd, base_fd, session_fd, pins_fd;
     bool repairs, committed;
+    void (*on_lookup)(void *user);
+    void *lookup_user;
+    off_t bad_tally; /* at the start */
 
     pthread_mutex_t mutex;
     struct atl_pbs_digest_map states; /* bits CHUNK_ */
@@ -58,6 +61,22 @@ enum atl_code backup_chunk_check(struct backup_checker *checker, const struct at
     return ATL_OK;
 }
 
+static off_t read_bad_tally(const struct backup_store *store)
+{
+    struct stat status;
+    return fstatat(store->fd, BACKUP_BAD_TALLY, &status, 0) == 0 ? status.st_size : 0;
+}
+
+/* The tally makes the running backups look for their chunks again. */
+static enum atl_code mark_bad(const struct backup_store *store, const struct atl_pbs_digest *digest,
+                              struct atl_error *err)
+{
+    const struct atl_fs_write_options options = {
+        .folder_fd = &store->fd, .open_flags = O_CREAT | O_APPEND, .mode = BACKUP_FILE_MODE};
+    enum atl_code code = store->driver->mark_bad(store->chunks, digest, err);
+    return code == ATL_OK ? atl_fs_write(BACKUP_BAD_TALLY, "\n", 1, &options, err) : code;
+}
+
 enum atl_code backup_chunk_recheck(const struct backup_store *store, struct backup_checker *checker,
                                    const struct atl_pbs_digest *digest, size_t *ret_size,
                                    struct atl_error *err)
@@ -69,7 +88,7 @@ enum atl_code backup_chunk_recheck(const struct backup_store *store, struct back
     enum atl_code code = store->driver->read(store->chunks, digest, &checker->blob, err);
     if (code == ATL_OK)
         code = backup_chunk_check(checker, digest, &checker->blob, ret_size, err);
-    if (code == ATL_E_INVALID && store->driver->mark_bad(store->chunks, digest, err) != ATL_OK)
+    if (code == ATL_E_INVALID && mark_bad(store, digest, err) != ATL_OK)
         return ATL_E_IO;
     return code;
 }
@@ -154,6 +173,9 @@ enum atl_code backup_writer_begin(const struct backup_store *store, const struct
     *writer = (struct backup_writer){
         .store = store, .ref = *ref, .group_fd = -1, .base_fd = -1, .session_fd = -1, .pins_fd = -1};
     writer->repairs = options->repairs;
+    writer->on_lookup = options->on_lookup;
+    writer->lookup_user = options->lookup_user;
+    writer->bad_tally = read_bad_tally(store);
     writer->ref.ns = atl_arena_strdup(&writer->arena, ref->ns);
     pthread_mutex_init(&writer->mutex, NULL);
     struct backup_refs snapshots = {0};
@@ -232,15 +254,27 @@ int64_t backup_writer_base_time(const struct backup_writer *writer)
     return writer->base.snapshot.time;
 }
 
-static enum atl_code need_chunks(const struct backup_store *store, const struct atl_pbs_digest *digests,
-                                 size_t count, struct atl_error *err)
+/*
+ * Looks each chunk up once, unless `again` is set. The base or a pin keeps it from being collected, so only
+ * a mark as bad can remove it.
+ */
+static enum atl_code need_chunks(struct backup_writer *writer, const struct atl_pbs_digest *digests,
+                                 size_t count, bool again, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    uint64_t position = 0;
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
-        if (i == 0 || !atl_pbs_digest_equal(&digests[i], &digests[i - 1]))
-            code = store->driver->locate(store->chunks, &digests[i], &position, err);
-    return code;
+    const struct backup_store *store = writer->store;
+    for (size_t i = 0; i < count; i++) {
+        uint32_t state = atl_pbs_digest_map_get(&writer->states, &digests[i]);
+        uint64_t position = 0;
+        if ((state & CHUNK_FOUND) != 0 && !again)
+            continue;
+        enum atl_code code = store->driver->locate(store->chunks, &digests[i], &position, err);
+        if (code != ATL_OK)
+            return code;
+        atl_pbs_digest_map_set(&writer->states, &digests[i], state | CHUNK_FOUND);
+        if (writer->on_lookup != NULL)
+            writer->on_lookup(writer->lookup_user);
+    }
+    return ATL_OK;
 }
 
 enum atl_code backup_writer_read_base(struct backup_writer *writer, const char *name, struct atl_buf *bytes,
@@ -256,7 +290,7 @@ enum atl_code backup_writer_read_base(struct backup_writer *writer, const char *
     if (code == ATL_OK && file != NULL)
         code = backup_file_check(file, bytes, ret_index, &why);
     if (code == ATL_OK)
-        code = need_chunks(writer->store, ret_index->digests, ret_index->count, &why);
+        code = need_chunks(writer, ret_index->digests, ret_index->count, false, &why);
     if (code != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "no valid previous backup: %s", why.text);
     return ATL_OK;
@@ -315,17 +349,33 @@ static enum atl_code publish_staged(struct backup_writer *writer, struct atl_err
     return code;
 }
 
-/* A client cannot prove the digest of an encrypted chunk, so only a plain one may replace an intact chunk. */
-static bool is_stored(const struct backup_store *store, struct backup_checker *checker,
-                      const struct atl_pbs_digest *digest, const struct atl_buf *blob, bool is_plain)
+enum stored { STORED_NOTHING, STORED_PLAIN, STORED_ENCRYPTED };
+
+/* Returns the kind of the intact chunk with this digest. `blob` is a checked chunk of the kind `new_kind`. */
+static enum stored find_stored(const struct backup_store *store, struct backup_checker *checker,
+                               const struct atl_pbs_digest *digest, const struct atl_buf *blob,
+                               enum stored new_kind)
 {
     const struct atl_buf *old = &checker->blob;
     size_t size = 0;
     if (store->driver->read(store->chunks, digest, &checker->blob, NULL) != ATL_OK)
-        return false;
+        return STORED_NOTHING;
     if (old->length == blob->length && memcmp(old->data, blob->data, blob->length) == 0)
-        return true;
-    return backup_chunk_check(checker, digest, old, &size, NULL) == ATL_OK && (size > 0 || !is_plain);
+        return new_kind;
+    if (backup_chunk_check(checker, digest, old, &size, NULL) != ATL_OK)
+        return STORED_NOTHING;
+    return size > 0 ? STORED_PLAIN : STORED_ENCRYPTED;
+}
+
+/* The snapshot would let its owner read the plain chunk. So the whole backup fails. */
+static enum atl_code refuse_forgery(struct backup_writer *writer, struct atl_error *err)
+{
+    struct atl_error why = {0};
+    atl_fail(&why, ATL_E_INVALID, "digest", "an encrypted chunk has the digest of a plain chunk");
+    pthread_mutex_lock(&writer->mutex);
+    (void)keep_failure(writer, why.code, &why, NULL);
+    pthread_mutex_unlock(&writer->mutex);
+    return atl_fail(err, why.code, "digest", "%s", why.text);
 }
 
 static enum atl_code take_chunk(struct backup_writer *writer, const struct atl_pbs_digest *digest,
@@ -352,8 +402,15 @@ enum atl_code backup_writer_put_chunk(struct backup_writer *writer, struct backu
         code = atl_fail(err, ATL_E_INVALID, "size", "the chunk has %zu bytes, not %zu", actual, size);
     if (code == ATL_OK)
         code = take_chunk(writer, digest, &is_first, err);
-    if (code != ATL_OK || !is_first || is_stored(store, checker, digest, blob, actual != 0))
+    if (code != ATL_OK || !is_first)
         return code;
+    /* A client cannot prove the digest of an encrypted chunk, so only a plain one replaces the other kind. */
+    const enum stored kind = actual != 0 ? STORED_PLAIN : STORED_ENCRYPTED;
+    const enum stored stored = find_stored(store, checker, digest, blob, kind);
+    if (stored == kind)
+        return ATL_OK;
+    if (stored == STORED_PLAIN)
+        return refuse_forgery(writer, err);
     struct atl_error why = {0};
     code = store->driver->stage(store->chunks, writer->session, digest, blob, &why);
     pthread_mutex_lock(&writer->mutex);
@@ -376,7 +433,8 @@ enum atl_code backup_writer_claim_chunk(struct backup_writer *writer, const stru
     pthread_mutex_unlock(&writer->mutex);
     if (code != ATL_OK || is_taken)
         return code;
-    code = need_chunks(writer->store, digest, 1, err);
+    uint64_t position = 0;
+    code = writer->store->driver->locate(writer->store->chunks, digest, &position, err);
     return code == ATL_OK ? take_chunk(writer, digest, &is_first, err) : code;
 }
 
@@ -454,7 +512,8 @@ enum atl_code backup_writer_commit(struct backup_writer *writer, struct atl_pbs_
     if (code == ATL_OK)
         code = store->driver->flush(store->chunks, &writer->taken, &why);
     if (code == ATL_OK)
-        code = need_chunks(store, writer->used.items, writer->used.count, &why);
+        code = need_chunks(writer, writer->used.items, writer->used.count,
+                           read_bad_tally(store) != writer->bad_tally, &why);
     if (code == ATL_OK)
         code = writer->repairs ? replace_files(writer, &why) : move_into_group(writer, &why);
     return keep_failure(writer, code, &why, err);

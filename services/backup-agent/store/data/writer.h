@@ -14,6 +14,9 @@ struct backup_writer_options {
     const char *user; /* owns a new group */
     bool any_owner;   /* otherwise the user must own an existing group */
     bool repairs; /* the snapshot exists; the commit replaces its files, and keeps its notes and protection */
+    /* Called for each chunk that _read_base() and _commit() look up, which can take hours; may be NULL. */
+    void (*on_lookup)(void *lookup_user);
+    void *lookup_user;
 };
 
 /* Errors: ABSENT the namespace; CONFLICT another writer; DENIED another owner; INVALID the time; IO. */
@@ -58,7 +61,10 @@ enum atl_code backup_chunk_recheck(const struct backup_store *store, struct back
                                    const struct atl_pbs_digest *digest, size_t *ret_size,
                                    struct atl_error *err);
 
-/* Checks and stores a chunk with `size` bytes of plain data. Keeps an intact chunk that already exists. */
+/*
+ * Checks and stores a chunk with `size` bytes of plain data. Keeps an intact chunk that already exists. An
+ * encrypted chunk with the digest of a plain one is a forgery, and the commit then fails too.
+ */
 ATL_MUST_CHECK enum atl_code backup_writer_put_chunk(struct backup_writer *writer,
                                                      struct backup_checker *checker,
                                                      const struct atl_pbs_digest *digest, size_t size,

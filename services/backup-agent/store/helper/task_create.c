@@ -88,6 +88,7 @@ static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__
                                        {"server", server},
                                        {"port", atl_arena_format(setup->arena, "%" PRIu32, job->port)},
                                        {"datastore", job->store->store},
+                                       {"namespace", job->namespace_},
                                        {"fingerprint", job->fingerprint},
                                        {"username", token->full_tokenid},
                                        {"password", token->value},
@@ -98,6 +99,45 @@ static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__
         atl_task_log(setup->task, "storage '%s' uses the store at %s, with the API token %s", job->storage,
                      server, token->full_tokenid);
     return code;
+}
+
+/* Lists the namespaces that have groups, as a storage names them. */
+static enum atl_code list_used_namespaces(const struct setup *setup, struct atl_list *ret_names,
+                                          struct atl_error *err)
+{
+    BACKUP_STORE_AT_EXIT struct backup_store store = {0};
+    const struct backup_scope all = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
+    struct backup_refs groups = {0};
+    enum atl_code code = backup_store_init(&store, setup->job->store->path, err);
+    if (code == ATL_OK)
+        code = backup_group_list(&store, &all, setup->arena, &groups, err);
+    for (size_t i = 0; code == ATL_OK && i < groups.count; i++)
+        atl_list_add(ret_names, groups.items[i].ns[0] != '\0' ? groups.items[i].ns : "/", setup->arena);
+    return code;
+}
+
+/* After the loss of a cluster, its backups lie in a namespace with the old name. */
+static void log_namespaces(struct setup *setup)
+{
+    const struct atl_param name = {"storage", setup->job->storage};
+    struct atl_list used = {0};
+    struct atl_error error = {0};
+    if (call_as_user(setup, &atl_rpc_storage_v1_Storage_Get, &name, 1, &error) != ATL_OK ||
+        list_used_namespaces(setup, &used, &error) != ATL_OK) {
+        atl_task_warn(setup->task, "cannot list the namespaces that hold backups: %s", error.text);
+        return;
+    }
+    const char *ns = atl_message_text(&atl_msg_storage_v1_Entry, setup->output, "namespace", setup->arena);
+    ns = ns != NULL && ns[0] != '\0' ? ns : "/";
+    atl_task_log(setup->task, "storage '%s' uses the namespace %s", name.value, ns);
+    if (used.count == 0)
+        return;
+    atl_task_log(setup->task, "these namespaces hold backups: %s", atl_list_to_text(&used, setup->arena));
+    if (!atl_list_has(&used, ns))
+        atl_task_log(
+            setup->task,
+            "the storage shows none of them; to use one, run 'atoll storage update %s --namespace %s'",
+            name.value, used.items[0]);
 }
 
 enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,
@@ -117,7 +157,9 @@ enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__J
     if (code != ATL_OK)
         return code;
     code = make_storage(&setup, (const void *)setup.output, err);
-    if (code != ATL_OK && check_storage_is_new(&setup, NULL) == ATL_OK)
+    if (code == ATL_OK)
+        log_namespaces(&setup);
+    else if (check_storage_is_new(&setup, NULL) == ATL_OK)
         (void)call_as_user(&setup, &atl_rpc_access_v1_Access_DeleteToken, token, 2, NULL);
     return code;
 }

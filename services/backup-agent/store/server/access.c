@@ -10,9 +10,9 @@
 #include "store/server/server.h"
 #include "store/state.h"
 
-enum atl_code backup_ask_agent(struct backup_connection *connection, const struct atl_rpc *rpc,
-                               const ProtobufCMessage *input, struct backup_call *call,
-                               const ProtobufCMessage **ret_output)
+static enum atl_code call_service(struct backup_connection *connection, const struct atl_rpc *rpc,
+                                  const ProtobufCMessage *input, const struct atl_call_options *call_options,
+                                  struct backup_call *call, const ProtobufCMessage **ret_output)
 {
     if (connection->loop == NULL)
         connection->loop = atl_loop_new();
@@ -26,9 +26,32 @@ enum atl_code backup_ask_agent(struct backup_connection *connection, const struc
     if (code != ATL_OK)
         return code;
     atl_loop_step(connection->loop, 0); /* the loop's clock stood still since the last call */
-    code = atl_bus_call_wait(connection->bus, rpc, input, &(const struct atl_call_options){0},
-                             &call->request.arena, ret_output, &call->error);
+    code = atl_bus_call_wait(connection->bus, rpc, input, call_options, &call->request.arena, ret_output,
+                             &call->error);
     return code == ATL_E_CANCELLED ? ATL_E_UNAVAILABLE : code;
+}
+
+enum atl_code backup_ask_agent(struct backup_connection *connection, const struct atl_rpc *rpc,
+                               const ProtobufCMessage *input, struct backup_call *call,
+                               const ProtobufCMessage **ret_output)
+{
+    return call_service(connection, rpc, input, &(const struct atl_call_options){0}, call, ret_output);
+}
+
+enum atl_code backup_access_call(const struct backup_access *access, const struct atl_rpc *rpc,
+                                 const ProtobufCMessage *input, struct backup_call *call,
+                                 const ProtobufCMessage **ret_output)
+{
+    const struct atl_call_options options = {.assertion = access->admission->assertion.data,
+                                             .assertion_size = access->admission->assertion.len};
+    return call_service(access->connection, rpc, input, &options, call, ret_output);
+}
+
+void backup_connection_close_bus(struct backup_connection *connection)
+{
+    if (connection->bus != NULL)
+        atl_bus_close(&connection->bus);
+    atl_loop_free(ATL_STEAL(connection->loop));
 }
 
 enum atl_code backup_rest_login(struct backup_connection *connection, struct backup_call *call)
@@ -107,6 +130,12 @@ bool backup_access_allows(const struct backup_access *access, const struct backu
            ((rights & BACKUP_RIGHT_WRITE) != 0 &&
             atl_upid_owned_by(backup_group_read(&access->store, group, "owner", &arena),
                               access->admission->user));
+}
+
+bool backup_access_sees_task(const struct backup_access *access, const struct atl_upid *task)
+{
+    return strncmp(task->type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) == 0 &&
+           (access->admission->audits_node || atl_upid_owned_by(task->user, access->admission->user));
 }
 
 enum atl_code backup_call_read_ref(struct backup_call *call, bool with_time, struct backup_ref *ret_ref)

@@ -115,6 +115,12 @@ static enum atl_code run_session(struct backup_access *access, struct backup_cal
     enum atl_code code = backup_session_open(access, writes, call, &session);
     if (code != ATL_OK)
         return code;
+    BACKUP_GUARD_AT_EXIT struct backup_guard *guard = NULL;
+    code = backup_guard_start(access, call, &guard);
+    if (code != ATL_OK) {
+        backup_session_free(session);
+        return code;
+    }
     ATL_FREE_AT_EXIT char *head = atl_format(
         "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", protocol);
     backup_socket_set_timeout(&access->connection->socket, REQUEST_TIMEOUT);
@@ -201,10 +207,7 @@ int backup_serve(struct backup_connection *connection, int fd)
     while (code == ATL_OK && serve_request(connection))
         backup_socket_set_timeout(&connection->socket, REQUEST_TIMEOUT);
     backup_socket_done(&connection->socket);
-    if (connection->bus != NULL)
-        atl_bus_close(&connection->bus);
-    if (connection->loop != NULL)
-        atl_loop_free(connection->loop);
+    backup_connection_close_bus(connection);
     atl_buf_done(&connection->input);
     return 0;
 }

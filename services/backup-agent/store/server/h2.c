@@ -13,6 +13,7 @@
 /* A client that reuses unchanged data, or that serves a guest in a live restore, is silent for long. */
 #define SILENCE_TIMEOUT (24 * ATL_HOUR)
 #define WRITE_TIMEOUT   (30 * ATL_MINUTE)
+#define PING_PERIOD     (5 * ATL_SECOND)
 
 enum {
     STREAMS_MAX = 64,
@@ -53,6 +54,7 @@ struct server {
     size_t buffered_bytes;
     struct atl_pool *pool;
     bool stops;
+    atl_ns ping_at;                  /* while this thread serves a request */
     struct atl_buf spares[JOBS_MAX]; /* large buffers of earlier requests; new ones cost page faults */
     size_t spare_count;
 };
@@ -286,6 +288,7 @@ static void dispatch(struct server *server, struct stream *stream)
         answer(server, stream);
     } else if (!backup_session_is_chunk_call(server->session, call)) {
         atl_pool_collect(server->pool, 0);
+        server->ping_at = atl_clock_monotonic() + PING_PERIOD;
         call->error.code = backup_session_serve(server->session, call);
         answer(server, stream);
     } else if (backup_session_begin_chunk(server->session, call, &stream->job) != ATL_OK) {
@@ -318,6 +321,16 @@ static bool send_output(struct server *server)
             return false;
         atl_buf_reset(&server->output);
     }
+}
+
+/* After a failed write, the answer to the request fails too and ends the session. */
+static void keep_alive(void *user)
+{
+    struct server *server = user;
+    if (atl_clock_monotonic() < server->ping_at)
+        return;
+    bool is_sent = nghttp2_submit_ping(server->h2, NGHTTP2_FLAG_NONE, NULL) == 0 && send_output(server);
+    server->ping_at = is_sent ? atl_clock_monotonic() + PING_PERIOD : INT64_MAX;
 }
 
 static bool take_input(struct server *server, const void *bytes, size_t size)
@@ -368,6 +381,8 @@ void backup_h2_serve(struct backup_connection *connection, struct backup_session
                                              .local_size = sizeof(struct backup_checker),
                                              .local_done = free_checker};
     struct server server = {.connection = connection, .session = session, .pool = atl_pool_new(&options)};
+    connection->keep_alive = keep_alive;
+    connection->keep_alive_user = &server;
     bool goes_on = open_h2(&server) && take_input(&server, connection->input.data, connection->input.length);
     while (goes_on) {
         char bytes[16384]; /* one TLS record */
@@ -376,6 +391,8 @@ void backup_h2_serve(struct backup_connection *connection, struct backup_session
         goes_on = size >= 0 && take_input(&server, bytes, (size_t)size);
     }
     server.stops = true;
+    connection->keep_alive = NULL;
+    connection->keep_alive_user = NULL;
     (void)atl_pool_free(&server.pool);
     nghttp2_session_del(server.h2);
     while (server.streams != NULL)

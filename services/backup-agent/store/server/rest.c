@@ -4,7 +4,6 @@
 
 #include "service/service.h"
 #include "store/server/server.h"
-#include "store/state.h"
 
 enum { LOG_LINES_DEFAULT = 50 };
 
@@ -56,31 +55,6 @@ static enum atl_code list_stores(struct backup_access *access, struct backup_cal
     return backup_call_reply(call, list);
 }
 
-static enum atl_code get_status(struct backup_access *access, struct backup_call *call)
-{
-    struct backup_usage usage;
-    enum atl_code code = backup_store_usage(&access->store, &usage, &call->error);
-    if (code != ATL_OK)
-        return code;
-    struct json_object *data = json_object_new_object();
-    backup_json_number(data, "total", (int64_t)usage.total_bytes);
-    backup_json_number(data, "used", (int64_t)usage.used_bytes);
-    backup_json_number(data, "avail", (int64_t)usage.available_bytes);
-    return backup_call_reply(call, data);
-}
-
-static enum atl_code get_gc(struct backup_access *access, struct backup_call *call)
-{
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_LIST, call);
-    if (code != ATL_OK)
-        return code;
-    struct json_object *data = NULL;
-    if (backup_file_read(access->store.fd, ".atoll/" BACKUP_GC_STATUS, 4096, &text, NULL) == ATL_OK)
-        data = json_tokener_parse(text.data);
-    return backup_call_reply(call, data != NULL ? data : json_object_new_object());
-}
-
 static enum atl_code reply_task_status(const struct atl_task_info *info, struct backup_call *call)
 {
     struct json_object *data = json_object_new_object();
@@ -127,7 +101,7 @@ static enum atl_code fail_route(struct backup_call *call)
                     call->request.path);
 }
 
-/* `rest` is "UPID/status", "UPID/log" or "UPID". Users see only the store tasks that they have started. */
+/* `rest` is "UPID/status", "UPID/log" or "UPID". Only the owner of a task may stop it. */
 static enum atl_code serve_task(struct backup_access *access, const char *rest, struct backup_call *call)
 {
     size_t length = strcspn(rest, "/");
@@ -137,8 +111,9 @@ static enum atl_code serve_task(struct backup_access *access, const char *rest, 
     enum atl_code code = atl_upid_from_text(upid, &info.parts, &call->error);
     if (code != ATL_OK)
         return code;
-    if (strncmp(info.parts.type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) != 0 ||
-        !atl_upid_owned_by(info.parts.user, access->admission->user))
+    if (!backup_access_sees_task(access, &info.parts) ||
+        (strcmp(call->request.method, "GET") != 0 &&
+         !atl_upid_owned_by(info.parts.user, access->admission->user)))
         return atl_fail(&call->error, ATL_E_DENIED, NULL, "the task belongs to another user");
     struct atl_task_reader *reader = atl_task_reader_new(access->connection->state_dir);
     code = atl_task_status(reader, upid, &info, &call->error);
@@ -159,8 +134,8 @@ static const struct route {
     const char *path;
     backup_route_fn *fn;
 } store_routes[] = {
-    {"GET", "status", get_status},
-    {"GET", "gc", get_gc},
+    {"GET", "status", backup_rest_get_status},
+    {"GET", "gc", backup_rest_get_gc},
     {"POST", "gc", backup_rest_start_gc},
     {"POST", "verify", backup_rest_start_verify},
     {"POST", "move-group", backup_rest_move_group},
@@ -197,23 +172,48 @@ static enum atl_code serve_store(struct backup_access *access, const char *rest,
         if (strcmp(store_routes[i].path, path) != 0 ||
             strcmp(store_routes[i].method, call->request.method) != 0)
             continue;
+        BACKUP_GUARD_AT_EXIT struct backup_guard *guard = NULL;
         enum atl_code code =
             backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call);
+        if (code == ATL_OK && strstr(path, "download") != NULL) /* these can stream for hours */
+            code = backup_guard_start(access, call, &guard);
         return code == ATL_OK ? store_routes[i].fn(access, call) : code;
     }
     return fail_route(call);
+}
+
+/* Returns the handler of a GET call that names no store, or NULL. The server accepts any name of its node. */
+static backup_route_fn *find_reader(const char *path, const char *after_node)
+{
+    static const struct {
+        const char *path; /* with a leading slash, it follows nodes/NODE */
+        backup_route_fn *fn;
+    } readers[] = {
+        {"version", get_version},
+        {"admin/datastore", list_stores},
+        {"admin/datastore/", list_stores},
+        {"admin/gc", backup_rest_list_gc},
+        {"admin/sync", backup_rest_list_syncs},
+        {"config/datastore", backup_rest_list_settings},
+        {"status/datastore-usage", backup_rest_list_usage},
+        {"nodes", backup_rest_list_nodes},
+        {"/status", backup_rest_get_node_status},
+        {"/tasks", backup_rest_list_tasks},
+    };
+    for (size_t i = 0; i < ATL_COUNT(readers); i++)
+        if (strcmp(readers[i].path, readers[i].path[0] == '/' ? after_node : path) == 0)
+            return readers[i].fn;
+    return NULL;
 }
 
 enum atl_code backup_rest_serve(struct backup_access *access, const char *path, struct backup_call *call)
 {
     static const char stores[] = "admin/datastore/";
     static const char tasks[] = "/tasks/";
-    bool reads = strcmp(call->request.method, "GET") == 0;
     const char *after_node = strncmp(path, "nodes/", 6) == 0 ? path + 6 + strcspn(path + 6, "/") : "";
-    if (reads && strcmp(path, "version") == 0)
-        return get_version(access, call);
-    if (reads && (strcmp(path, "admin/datastore") == 0 || strcmp(path, stores) == 0))
-        return list_stores(access, call);
+    backup_route_fn *reader = strcmp(call->request.method, "GET") == 0 ? find_reader(path, after_node) : NULL;
+    if (reader != NULL)
+        return reader(access, call);
     if (strncmp(path, stores, sizeof stores - 1) == 0)
         return serve_store(access, path + sizeof stores - 1, call);
     if (strcmp(call->request.method, "POST") == 0 && (strcmp(path, "pull") == 0 || strcmp(path, "push") == 0))

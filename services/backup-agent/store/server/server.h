@@ -5,6 +5,7 @@
 #include "bus/bus.h"
 #include "core/store/request.h"
 #include "core/store/rights.h"
+#include "pure/upid.h"
 #include "store/data/writer.h"
 #include "store/server/socket.h"
 
@@ -14,7 +15,11 @@ struct backup_connection {
     struct atl_buf input; /* read and not yet parsed */
     struct atl_loop *loop;
     struct atl_bus *bus;
+    /* Set during HTTP/2. A long request calls it often, so that the client does not give up. */
+    void (*keep_alive)(void *user);
+    void *keep_alive_user;
 };
+void backup_connection_close_bus(struct backup_connection *connection);
 
 /* Serves the client on `fd` until it leaves. Returns the exit code. */
 int backup_serve(struct backup_connection *connection, int fd);
@@ -49,6 +54,10 @@ struct backup_access {
 ATL_MUST_CHECK enum atl_code backup_ask_agent(struct backup_connection *connection, const struct atl_rpc *rpc,
                                               const ProtobufCMessage *input, struct backup_call *call,
                                               const ProtobufCMessage **ret_output);
+/* Calls a method of another service with the rights of the user. */
+ATL_MUST_CHECK enum atl_code backup_access_call(const struct backup_access *access, const struct atl_rpc *rpc,
+                                                const ProtobufCMessage *input, struct backup_call *call,
+                                                const ProtobufCMessage **ret_output);
 /* Checks the credentials and sets access->admission. These functions put their error into the call. */
 ATL_MUST_CHECK enum atl_code backup_access_admit(struct backup_access *access, struct backup_call *call);
 ATL_MUST_CHECK enum atl_code backup_access_open(struct backup_access *access, const char *store,
@@ -70,6 +79,16 @@ ATL_MUST_CHECK enum atl_code backup_access_start_job(const struct backup_access 
                                                      Atoll__Datastore__V1__StartJobRequest *job,
                                                      struct backup_call *call);
 
+/*
+ * A thread that breaks the connection when the account becomes invalid, or loses a right on the namespace of
+ * the call. The access, with an open store, and the call are borrowed until the guard is freed.
+ */
+struct backup_guard;
+#define BACKUP_GUARD_AT_EXIT ATL_CLEANUP(backup_guard_free)
+ATL_MUST_CHECK enum atl_code backup_guard_start(const struct backup_access *access, struct backup_call *call,
+                                                struct backup_guard **ret_guard);
+void backup_guard_free(struct backup_guard **guard);
+
 /* --- the REST API --- */
 
 typedef enum atl_code backup_route_fn(struct backup_access *access, struct backup_call *call);
@@ -85,6 +104,9 @@ backup_route_fn backup_rest_list_namespaces, backup_rest_create_namespace, backu
 backup_route_fn backup_rest_list_snapshots, backup_rest_delete_snapshot, backup_rest_list_files,
     backup_rest_get_notes, backup_rest_set_notes, backup_rest_get_protected, backup_rest_set_protected,
     backup_rest_download, backup_rest_download_decoded, backup_rest_upload_log;
+backup_route_fn backup_rest_get_status, backup_rest_get_gc, backup_rest_list_usage, backup_rest_list_gc,
+    backup_rest_list_syncs, backup_rest_list_settings, backup_rest_list_nodes, backup_rest_get_node_status,
+    backup_rest_list_tasks;
 backup_route_fn backup_rest_list_catalog, backup_rest_download_files;
 backup_route_fn backup_rest_start_gc, backup_rest_start_verify, backup_rest_move_group,
     backup_rest_move_namespace;
@@ -93,6 +115,9 @@ ATL_MUST_CHECK enum atl_code backup_rest_download_index(struct backup_access *ac
 /* `direction` is "pull" or "push". */
 ATL_MUST_CHECK enum atl_code backup_rest_sync(struct backup_access *access, const char *direction,
                                               struct backup_call *call);
+
+/* True for a task of a store that the user has started. Sys.Audit on the node shows all such tasks. */
+bool backup_access_sees_task(const struct backup_access *access, const struct atl_upid *task);
 
 void backup_json_text(struct json_object *object, const char *name, const char *text);
 void backup_json_number(struct json_object *object, const char *name, int64_t number);

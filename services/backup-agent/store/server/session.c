@@ -24,6 +24,13 @@ struct backup_session {
     struct atl_pbs_manifest manifest;
 };
 
+static void keep_alive(void *user)
+{
+    const struct backup_connection *connection = user;
+    if (connection->keep_alive != NULL)
+        connection->keep_alive(connection->keep_alive_user);
+}
+
 static enum atl_code begin_backup(struct backup_session *session, struct backup_call *call)
 {
     const struct backup_access *access = session->access;
@@ -34,6 +41,8 @@ static enum atl_code begin_backup(struct backup_session *session, struct backup_
         return code;
     const struct backup_writer_options options = {
         .user = access->admission->user,
+        .on_lookup = keep_alive,
+        .lookup_user = access->connection,
         .any_owner = (backup_rights_on(access->admitted, session->ref.ns) & BACKUP_RIGHT_ADMIN) != 0};
     return backup_writer_begin(&access->store, &session->ref, &options, &session->writer, &call->error);
 }
@@ -183,6 +192,7 @@ static enum atl_code locate_chunks(struct backup_session *session, struct backup
         if (!atl_pbs_digest_equal(&digest, &previous) &&
             store->driver->locate(store->chunks, &digest, &place, NULL) != ATL_OK)
             place = 0;
+        keep_alive(session->access->connection);
         atl_buf_add(&call->reply, &(uint64_t){htole64(place)}, sizeof place);
     }
     return ATL_OK;

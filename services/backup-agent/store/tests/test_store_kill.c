@@ -337,6 +337,33 @@ static void an_upload_replaces_a_truncated_chunk(void **state)
     assert_atl_ok(verify(), &err);
 }
 
+static void count_lookup(void *count)
+{
+    ++*(size_t *)count;
+}
+
+static void a_backup_looks_each_chunk_of_its_base_up_once(void **state)
+{
+    (void)state;
+    size_t lookups = 0;
+    const struct backup_ref ref = ref_of(2);
+    const struct backup_writer_options options = {
+        .user = "a@pve", .on_lookup = count_lookup, .lookup_user = &lookups};
+    ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
+    ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
+    ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
+    struct backup_writer *writer = NULL;
+    must(backup_writer_begin(&store, &ref, &options, &writer, &err));
+    must(backup_writer_read_base(writer, "disk.didx", &bytes, &index, &err));
+    const struct atl_pbs_file file = {.name = "disk.didx", .size = 2, .csum = atl_pbs_index_csum(&index)};
+    atl_pbs_manifest_init(&manifest, &ref.snapshot);
+    must(atl_pbs_manifest_add(&manifest, &file, &err));
+    must(backup_writer_put_file(writer, file.name, &bytes, &index, &err));
+    must(backup_writer_commit(writer, &manifest, &err));
+    backup_writer_free(writer);
+    assert_int_equal(lookups, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -345,6 +372,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_backup_between_marking_and_sweeping_keeps_its_chunks, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_backup_looks_each_chunk_of_its_base_up_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_damaged_index_stops_the_collection, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_upload_replaces_a_truncated_chunk, set_up, tear_down),
     };

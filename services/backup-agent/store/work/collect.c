@@ -7,7 +7,9 @@
 
 #include "backup/format/digest_map.h"
 #include "io/loop.h"
+#include "pure/codec.h"
 #include "store/work/work.h"
+#include "task/task.h"
 
 enum { BATCH_MAX = 256, DEPTH_MAX = 24, GC_LOCK_WAIT_MS = 10000 };
 
@@ -23,7 +25,7 @@ struct collection {
     struct atl_pbs_digest_map pins_read; /* from the hash of a session's name to the number of pins */
     struct atl_buf candidates;           /* of struct candidate */
     uint64_t index_count, index_bytes;
-    uint64_t chunk_count, bad_count, removed_chunks, removed_bad, removed_bytes;
+    uint64_t chunk_count, bad_count, removed_chunks, removed_bad, removed_bytes, kept_bytes;
 };
 
 static void remove_dead_session(const struct backup_store *store, const char *name, struct atl_arena *arena)
@@ -163,6 +165,15 @@ static bool is_garbage(const struct collection *collection, const struct candida
             store->driver->locate(store->chunks, &chunk->digest, &position, NULL) == ATL_OK);
 }
 
+static void keep_chunk(struct collection *collection, const struct candidate *chunk)
+{
+    const struct backup_store *store = collection->store;
+    uint64_t bytes = 0;
+    if (chunk->bad_number == BACKUP_CHUNK_GOOD &&
+        store->driver->measure(store->chunks, &chunk->digest, &bytes, NULL) == ATL_OK)
+        collection->kept_bytes += bytes;
+}
+
 static void on_chunk(const struct atl_pbs_digest *digest, int bad_number, void *user)
 {
     struct collection *collection = user;
@@ -171,6 +182,8 @@ static void on_chunk(const struct atl_pbs_digest *digest, int bad_number, void *
     collection->bad_count += bad_number != BACKUP_CHUNK_GOOD;
     if (is_garbage(collection, &chunk))
         atl_buf_add(&collection->candidates, &chunk, sizeof chunk);
+    else
+        keep_chunk(collection, &chunk);
 }
 
 /* No session can add a pin while we hold the sweep lock. */
@@ -187,8 +200,10 @@ static enum atl_code remove_candidates(struct collection *collection, struct atl
         struct candidate chunk;
         uint64_t bytes = 0;
         memcpy(&chunk, collection->candidates.data + at, sizeof chunk);
-        if (!is_garbage(collection, &chunk))
+        if (!is_garbage(collection, &chunk)) {
+            keep_chunk(collection, &chunk);
             continue;
+        }
         code = store->driver->remove(store->chunks, &chunk.digest, chunk.bad_number, &bytes, err);
         code = code == ATL_E_ABSENT ? ATL_OK : code;
         collection->removed_bytes += bytes;
@@ -232,9 +247,16 @@ static void report(const struct collection *collection)
                    ",\"disk-chunks\":%" PRIu64 ",\"removed-chunks\":%" PRIu64 ",\"removed-bytes\":%" PRIu64
                    ",\"removed-bad\":%" PRIu64 ",\"still-bad\":%" PRIu64
                    ",\"pending-chunks\":0,\"pending-bytes\":0"
-                   ",\"last-run-endtime\":%" PRId64 "}",
+                   ",\"last-run-endtime\":%" PRId64,
                    collection->index_count, collection->index_bytes, kept, collection->removed_chunks,
                    collection->removed_bytes, collection->removed_bad, still_bad, atl_clock_wall_seconds());
+    atl_buf_printf(&status, ",\"disk-bytes\":%" PRIu64, collection->kept_bytes);
+    if (collection->work->task != NULL) {
+        const char *upid = atl_task_upid(collection->work->task);
+        atl_buf_text(&status, ",\"upid\":");
+        atl_json_string(&status, upid, strlen(upid));
+    }
+    atl_buf_char(&status, '}');
     if (backup_file_replace(collection->store->fd, ".atoll", BACKUP_GC_STATUS, &status, &error) != ATL_OK)
         backup_work_warn(collection->work, "%s", error.text);
 }
