@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/jobs/turns.h"
 #include "io/random.h"
 #include "jobs/jobs.h"
 #include "replication/replication.h"
@@ -18,6 +19,10 @@ static const struct backup_module *const modules[] = {
 static_assert(ATL_COUNT(modules) <= BACKUP_MODULES_MAX, "room for all modules");
 
 enum { TASK_TYPES_MAX = 32, TASKS_RUNNING_MAX = 32 };
+
+/* Most of these tasks wait for their turn, and must not hold the slots of stores and replication. */
+static const char *const backup_tasks[] = {"vzdump", NULL};
+static const struct atl_task_lane lanes[] = {{backup_tasks, BACKUP_RUNS_MAX}};
 
 const struct atl_task_type *backup_task_types(size_t *ret_count)
 {
@@ -101,6 +106,8 @@ enum atl_code backup_start(struct atl_program *program, void **ret_self, struct 
                                             .running_max = TASKS_RUNNING_MAX,
                                             .on_change = on_task_changed,
                                             .program = find_task_program,
+                                            .lanes = lanes,
+                                            .lane_count = ATL_COUNT(lanes),
                                             .user = agent};
     return atl_tasks_open(&tasks, &agent->tasks, err);
 }

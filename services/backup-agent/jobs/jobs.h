@@ -6,7 +6,8 @@
  *   rpc_jobs.c           creates, changes, removes and starts jobs
  *   rpc_reports.c        lists jobs, their volumes and their runs
  *   scheduler.c          starts the runs and records their results
- *   run.c                the frame of both tasks: turns, lock, log and mail
+ *   run.c                the frame of both tasks: turns, log and mail
+ *   queue.c              the order of the tasks of a node
  *   task_vzdump.c        backs up the guests
  *   task_restore_test.c  tests their newest backups
  */

@@ -4,9 +4,11 @@
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/jobs/settings.h"
+#include "core/jobs/turns.h"
 #include "jobs/jobs.h"
 
 struct vzdump_op {
+    struct atl_task_reader *reader;
     struct backup_agent *agent;
     struct atl_request *request;
     struct atl_arena *arena;
@@ -23,6 +25,15 @@ static enum atl_code check_node(const struct backup_agent *agent, const char *no
     if (!atl_tree_cache_ready(agent->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the configuration is not loaded yet, try again");
     return ATL_OK;
+}
+
+static bool extends_stopwait(const struct vzdump_op *op)
+{
+    if (!op->given->options->has_stopwait)
+        return false;
+    const Atoll__Backup__V1__RunSpec *defaults = backup_jobs_spec(op->agent, NULL, NULL, op->arena);
+    return op->given->options->stopwait >
+           backup_settings_complete(defaults->settings, op->arena)->options->stopwait;
 }
 
 /* These options run programs, write outside the storages, or affect the backups of other users. */
@@ -56,6 +67,34 @@ static enum atl_code check_permissions(const struct vzdump_op *op, struct atl_er
     pb_backup_run_spec_set_limited(op->spec,
                                    permit_storage(op, storage, "Datastore.Allocate", NULL) != ATL_OK);
     return code;
+}
+
+static enum atl_code check_task_count(const struct vzdump_op *op, struct atl_error *err)
+{
+    struct atl_upid_filter filter = {.type = "vzdump", .active = true, .limit = 1};
+    struct atl_task_info *tasks = NULL;
+    size_t count = 0, node_count = 0, own_count = 0;
+    atl_task_list(op->reader, &filter, op->arena, &tasks, &count, &node_count);
+    filter.only_user = atl_request_principal(op->request)->user;
+    atl_task_list(op->reader, &filter, op->arena, &tasks, &count, &own_count);
+    if (backup_turn_admits(own_count, node_count) ||
+        atl_task_known(op->agent->tasks, atl_request_id(op->request)))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_LIMIT, NULL,
+                    "you have %zu unfinished backup tasks on this node; wait for one, or give several guests "
+                    "in vmid",
+                    own_count);
+}
+
+/* One user must not hold up the backups of the others. */
+static enum atl_code check_share(const struct vzdump_op *op, struct atl_error *err)
+{
+    if (backup_jobs_permit(op->agent, op->request, "/", "", "Sys.Modify", NULL) == ATL_OK)
+        return ATL_OK;
+    if (extends_stopwait(op))
+        return atl_fail(err, ATL_E_DENIED, "stopwait",
+                        "Permission check failed (/, Sys.Modify): stopwait exceeds the default of the node");
+    return check_task_count(op, err);
 }
 
 static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_guest *guest,
@@ -114,6 +153,8 @@ static enum atl_code prepare(const struct vzdump_op *op, struct atl_error *err)
     if (code == ATL_OK)
         code = check_permissions(op, err);
     if (code == ATL_OK)
+        code = check_share(op, err);
+    if (code == ATL_OK)
         code = select_guests(op, err);
     if (code == ATL_OK && backup_selection_given(options))
         code = backup_jobs_check_names(op->agent, options, err);
@@ -124,7 +165,8 @@ static void handle_create(struct atl_request *request, const ProtobufCMessage *i
 {
     const struct backup_jobs *jobs = user;
     struct atl_error error = {0};
-    struct vzdump_op op = {.agent = jobs->agent,
+    struct vzdump_op op = {.reader = jobs->reader,
+                           .agent = jobs->agent,
                            .request = request,
                            .arena = atl_request_arena(request),
                            .input = (const void *)input};

@@ -1,15 +1,11 @@
 /* The frame that the tasks vzdump and restoretest share; see run.h. */
 #include "jobs/run.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "atoll/backup/v1/assist.msg.h"
 #include "atoll/backup/v1/guest.atl.h"
@@ -22,11 +18,14 @@
 enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MINUTES_MAX = 1000000 };
 #define POLL_PERIOD (250 * ATL_MS)
 #define SILENCE_MAX (10 * ATL_MINUTE) /* of compute-agent, while its task goes on */
+/* Most guests are down by then, so no other backup has to overlap. */
+#define SHUTDOWN_GRACE (15 * ATL_SECOND)
+#define YIELD_MAX      (24 * ATL_HOUR) /* a task that has begun waits so long for each further turn */
 
 enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, const uint8_t *spec, size_t size,
                               struct atl_error *err)
 {
-    *run = (struct backup_run){.task = task, .lock_fd = -1};
+    *run = (struct backup_run){.task = task};
     run->spec = (const void *)atl_unpack(&atl_msg_backup_v1_RunSpec, spec, size, &run->arena);
     if (run->spec == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
@@ -36,16 +35,9 @@ enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, con
     return ATL_OK;
 }
 
-static void unlock(struct backup_run *run)
-{
-    if (run->lock_fd >= 0)
-        (void)close(run->lock_fd);
-    run->lock_fd = -1;
-}
-
 void backup_run_done(struct backup_run *run)
 {
-    unlock(run);
+    backup_queue_done(&run->queue);
     atl_buf_done(&run->log);
     atl_buf_done(&run->summary);
     atl_buf_done(&run->details);
@@ -88,25 +80,61 @@ static atl_ns lock_deadline(const struct backup_run *run)
     return atl_clock_monotonic() + (minutes + run->options->stop) * ATL_MINUTE;
 }
 
-enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err)
+/* The time is part of a backup's name, and the other task may just have backed up the same guest. */
+static void await_next_second(struct backup_run *run)
 {
-    ATL_FREE_AT_EXIT char *path =
-        atl_format("%s/backup-agent/%s.lock", atl_task_state_dir(run->task), run->lock_name);
-    atl_ns deadline = lock_deadline(run);
-    enum atl_code code = ATL_OK;
-    run->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (run->lock_fd < 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
-    for (bool first = true; code == ATL_OK && flock(run->lock_fd, LOCK_EX | LOCK_NB) != 0; first = false) {
+    for (int64_t now = atl_clock_wall_seconds(); atl_clock_wall_seconds() == now;)
+        (void)atl_loop_wait(atl_task_loop(run->task), NULL, 20 * ATL_MS);
+}
+
+/* Ends the current turn, and waits for the next. vmid 0: the steps before the first guest. */
+static enum atl_code await_turn(struct backup_run *run, uint32_t vmid, atl_ns deadline, struct atl_error *err)
+{
+    const atl_ns start = atl_clock_monotonic();
+    run->queue.place.vmid = vmid;
+    enum atl_code code = backup_queue_set(&run->queue, BACKUP_PLACE_WAITING, err);
+    if (code == ATL_OK)
+        code = backup_queue_try(&run->queue, err);
+    if (code != ATL_E_CONFLICT)
+        return code;
+    backup_run_log(run, "INFO", "waiting for another job of this node");
+    while (code == ATL_E_CONFLICT) {
         if (atl_clock_monotonic() >= deadline)
             return atl_fail(err, ATL_E_DEADLINE, "lockwait",
                             "another job of this node is still running after %" PRId64 " minutes (lockwait)",
-                            run->options->lockwait);
-        if (first)
-            backup_run_log(run, "INFO", "waiting for another job of this node to end");
+                            (atl_clock_monotonic() - start + ATL_SECOND) / ATL_MINUTE);
         code = pause_run(run, err);
+        if (code == ATL_OK)
+            code = backup_queue_try(&run->queue, err);
     }
+    if (code == ATL_OK)
+        await_next_second(run);
     return code;
+}
+
+enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path =
+        atl_format("%s/backup-agent/%s", atl_task_state_dir(run->task), run->queue_name);
+    enum atl_code code = backup_queue_init(&run->queue, path, atl_task_parts(run->task)->user, err);
+    if (code != ATL_OK)
+        return code;
+    run->queue.place.stops = strcmp(run->options->mode, "stop") == 0;
+    run->queue.place.has_script = run->options->script != NULL;
+    return await_turn(run, 0, lock_deadline(run), err);
+}
+
+/* Lets other tasks run while this one waits for its guest. Afterwards it goes on at once, beside them. */
+static void set_stalled(struct backup_run *run, bool is_stalled)
+{
+    struct atl_error error = {0};
+    if (run->queue.place.state != (is_stalled ? BACKUP_PLACE_RUNNING : BACKUP_PLACE_STALLED))
+        return;
+    if (is_stalled)
+        backup_run_log(run, "INFO", "other backups may run while this one waits for its guest");
+    if (backup_queue_set(&run->queue, is_stalled ? BACKUP_PLACE_STALLED : BACKUP_PLACE_RUNNING, &error) !=
+        ATL_OK)
+        backup_run_log(run, "WARN", "%s", error.text);
 }
 
 enum atl_code backup_run_call(struct backup_run *run, const struct atl_rpc *rpc,
@@ -142,7 +170,7 @@ static void copy_lines(struct backup_run *run, const Atoll__Backup__V1__FollowRe
 
 /* Copies the new lines. Sets *ret_ended once the task has ended, and then returns its result. */
 static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__FollowRequest *request,
-                               bool *ret_ended, struct atl_error *err)
+                               atl_ns grace_end, bool *ret_ended, struct atl_error *err)
 {
     struct atl_arena kept = run->turn_arena; /* a backup can take many thousand polls */
     const void *output = NULL;
@@ -153,6 +181,7 @@ static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__Follow
     *ret_ended = code == ATL_OK ? reply->exit != NULL : code != ATL_E_UNAVAILABLE && code != ATL_E_DEADLINE;
     if (code == ATL_OK) {
         copy_lines(run, reply);
+        set_stalled(run, reply->waits_for_guest && atl_clock_monotonic() >= grace_end);
         request->start += reply->n_line;
         if (reply->exit != NULL && strcmp(atl_upid_outcome(reply->exit), "error") == 0)
             code = atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", reply->exit);
@@ -162,11 +191,11 @@ static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__Follow
     return code;
 }
 
-enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
-                              const ProtobufCMessage *input, struct atl_error *err)
+/* is_stopping: the run was stopped before, so this task is a clean-up, which must go on. */
+static enum atl_code follow_task(struct backup_run *run, const struct atl_rpc *rpc,
+                                 const ProtobufCMessage *input, bool is_stopping, struct atl_error *err)
 {
     const void *output = NULL;
-    bool is_stopping = atl_task_stopped(run->task); /* then this task is a clean-up, which must go on */
     bool ended = false;
     enum atl_code code = backup_run_call(run, rpc, input, &output, err);
     if (code != ATL_OK)
@@ -174,6 +203,7 @@ enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
     const Atoll__Task__V1__TaskRef *task = output;
     Atoll__Backup__V1__FollowRequest request = pb_backup_follow_request();
     atl_ns answered = atl_clock_monotonic();
+    const atl_ns grace_end = answered + SHUTDOWN_GRACE;
     request.upid = task->upid;
     for (atl_ns pause = 5 * ATL_MS; !ended && atl_clock_monotonic() - answered < SILENCE_MAX;) {
         (void)atl_loop_wait(atl_task_loop(run->task), NULL, pause);
@@ -181,11 +211,26 @@ enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
         if (!is_stopping && atl_task_stopped(run->task))
             is_stopping =
                 backup_run_call(run, &atl_rpc_backup_v1_GuestBackups_Stop, &task->base, NULL, NULL) == ATL_OK;
-        code = poll_task(run, &request, &ended, err);
+        code = poll_task(run, &request, grace_end, &ended, err);
         if (code == ATL_OK)
             answered = atl_clock_monotonic();
     }
+    set_stalled(run, false);
     return code;
+}
+
+enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
+                              const ProtobufCMessage *input, struct atl_error *err)
+{
+    return follow_task(run, rpc, input, atl_task_stopped(run->task), err);
+}
+
+enum atl_code backup_run_work(struct backup_run *run, const struct atl_rpc *rpc,
+                              const ProtobufCMessage *input, struct atl_error *err)
+{
+    if (atl_task_stopped(run->task))
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    return follow_task(run, rpc, input, false, err);
 }
 
 /* Reads the guest's file into run->guest. Its node is NULL if the guest does not exist. */
@@ -229,12 +274,14 @@ static enum atl_code find_guest(struct backup_run *run, uint32_t vmid, struct at
          first = false) {
         if (first)
             backup_run_log(run, "INFO", "waiting for the migration of guest %" PRIu32, vmid);
+        set_stalled(run, true);
         code = pause_run(run, err);
         atl_arena_reset(&run->turn_arena);
         run->guest = (struct backup_guest){.vmid = vmid};
         if (code == ATL_OK)
             code = read_guest(run, vmid, err);
     }
+    set_stalled(run, false);
     const char *node = run->guest.node;
     if (code != ATL_OK || node == NULL || strcmp(node, atl_task_node(run->task)) == 0)
         return code;
@@ -295,18 +342,26 @@ static int by_delay(const void *a, const void *b)
 }
 
 /* Other jobs may run meanwhile. */
-static enum atl_code wait_for_turn(struct backup_run *run, uint32_t vmid, atl_ns time, struct atl_error *err)
+static enum atl_code await_start(struct backup_run *run, uint32_t vmid, atl_ns time, struct atl_error *err)
 {
     atl_ns remaining = time - atl_clock_monotonic();
-    enum atl_code code = ATL_OK;
     if (remaining <= 0)
         return ATL_OK;
     backup_run_log(run, "INFO", "guest %" PRIu32 " starts in %" PRId64 " s (spread)", vmid,
                    remaining / ATL_SECOND);
-    unlock(run);
+    enum atl_code code = backup_queue_set(&run->queue, BACKUP_PLACE_AWAY, err);
     while (code == ATL_OK && atl_clock_monotonic() < time)
         code = pause_run(run, err);
-    return code == ATL_OK ? backup_run_lock(run, err) : code;
+    return code;
+}
+
+/* `lockwait` limits the wait for a job's start. A job that has given way to others must not fail for it. */
+static atl_ns turn_deadline(const struct backup_run *run)
+{
+    const atl_ns deadline = lock_deadline(run);
+    const atl_ns patient = atl_clock_monotonic() + YIELD_MAX;
+    return run->done > 0 && run->queue.place.state != BACKUP_PLACE_AWAY && patient > deadline ? patient
+                                                                                              : deadline;
 }
 
 enum atl_code backup_run_each(struct backup_run *run, backup_turn_fn *turn, struct atl_error *err)
@@ -319,8 +374,10 @@ enum atl_code backup_run_each(struct backup_run *run, backup_turn_fn *turn, stru
         turns[i] = (struct turn){backup_spread_delay(spec->vmid[i], spec->spread_minutes), spec->vmid[i]};
     qsort(turns, spec->n_vmid, sizeof *turns, by_delay);
     for (size_t i = 0; i < spec->n_vmid && code == ATL_OK && !atl_task_stopped(run->task); i++) {
-        code = wait_for_turn(run, turns[i].vmid, start + turns[i].delay_seconds * ATL_SECOND, err);
+        code = await_start(run, turns[i].vmid, start + turns[i].delay_seconds * ATL_SECOND, err);
         if (code == ATL_OK)
+            code = await_turn(run, turns[i].vmid, turn_deadline(run), err);
+        if (code == ATL_OK && !atl_task_stopped(run->task))
             take_turn(run, turns[i].vmid, turn);
     }
     return atl_task_stopped(run->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped") : code;
@@ -351,7 +408,7 @@ static void send_mail(struct backup_run *run, const char *failure)
 
 enum atl_code backup_run_finish(struct backup_run *run, enum atl_code code, struct atl_error *err)
 {
-    unlock(run);
+    backup_queue_done(&run->queue);
     if (code == ATL_OK && run->failed > 0)
         code = atl_fail(err, ATL_E_UNKNOWN, NULL, "job errors: %zu of %zu failed; %s", run->failed,
                         run->spec->n_vmid, run->first_failure.text);

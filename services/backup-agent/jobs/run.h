@@ -1,9 +1,10 @@
-/* The frame that the tasks vzdump and restoretest share: turns, the node's lock, the log and the mail. */
+/* The frame that the tasks vzdump and restoretest share: turns, the log and the mail. */
 #ifndef BACKUP_JOBS_RUN_H
 #define BACKUP_JOBS_RUN_H
 
 #include "atoll/backup/v1/vzdump.pb-c.h"
 #include "core/jobs/selection.h"
+#include "jobs/queue.h"
 #include "task/task.h"
 
 struct backup_run {
@@ -11,8 +12,8 @@ struct backup_run {
     const Atoll__Backup__V1__RunSpec *spec;
     const Atoll__Backup__V1__VzdumpOptions *options; /* with all defaults */
     const char *title;                               /* "Backup" */
-    const char *lock_name;
-    int lock_fd;
+    const char *queue_name;
+    struct backup_queue queue;
     struct atl_arena arena;
     struct atl_arena turn_arena; /* emptied after each guest */
     struct backup_guest guest;   /* the current guest */
@@ -33,7 +34,7 @@ void backup_run_done(struct backup_run *run);
 /* Writes a line to the logs of the task and of the guest. level: "INFO", "WARN" or "ERROR". */
 ATL_PRINTF(3, 4) void backup_run_log(struct backup_run *run, const char *level, const char *format, ...);
 
-/* Waits up to `lockwait` for the lock `lock_name` of this node. Errors: ATL_E_DEADLINE; ATL_E_CANCELLED. */
+/* Joins the queue, and waits up to `lockwait` for the first turn. Errors: DEADLINE; CANCELLED; IO. */
 ATL_MUST_CHECK enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err);
 
 /*
@@ -45,6 +46,9 @@ ATL_MUST_CHECK enum atl_code backup_run_call(struct backup_run *run, const struc
                                              struct atl_error *err);
 /* Like backup_run_call(), for a method that starts a task. Copies its log, and returns its result. */
 ATL_MUST_CHECK enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
+                                             const ProtobufCMessage *input, struct atl_error *err);
+/* The same for a task that is no clean-up. Errors: CANCELLED the run was stopped before its start. */
+ATL_MUST_CHECK enum atl_code backup_run_work(struct backup_run *run, const struct atl_rpc *rpc,
                                              const ProtobufCMessage *input, struct atl_error *err);
 
 /* Handles run->guest. On success it appends a few words for the summary to `result`. */

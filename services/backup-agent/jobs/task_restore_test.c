@@ -35,7 +35,7 @@ static enum atl_code test_guest(struct backup_run *run, struct atl_buf *result, 
     enum atl_code code = find_newest(run, &request.volid, err);
     if (code == ATL_OK) {
         backup_run_log(run, "INFO", "testing %s", request.volid);
-        code = backup_run_task(run, &atl_rpc_backup_v1_JobAssist_TestRestore, &request.base, err);
+        code = backup_run_work(run, &atl_rpc_backup_v1_JobAssist_TestRestore, &request.base, err);
     }
     if (code == ATL_OK)
         atl_buf_printf(result, "OK: %s", request.volid);
@@ -53,7 +53,7 @@ enum atl_code backup_task_restore_test(struct atl_task *task, const uint8_t *spe
     if (code != ATL_OK)
         return code;
     run.title = "Test restore";
-    run.lock_name = "restoretest";
+    run.queue_name = "restoretest";
     code = backup_run_lock(&run, err);
     if (code == ATL_OK)
         code = backup_run_each(&run, test_guest, err);

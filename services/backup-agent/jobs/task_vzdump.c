@@ -66,6 +66,8 @@ static enum atl_code run_phase(const struct dump *dump, const char *phase, struc
         request.mode = dump->request->mode;
         pb_backup_hook_request_set_vmid(&request, dump->request->vmid);
     }
+    if (strstr(phase, "-init") != NULL || strstr(phase, "-start") != NULL)
+        return backup_run_work(dump->run, &atl_rpc_backup_v1_GuestBackups_RunHook, &request.base, err);
     return backup_run_task(dump->run, &atl_rpc_backup_v1_GuestBackups_RunHook, &request.base, err);
 }
 
@@ -207,7 +209,7 @@ static enum atl_code write_backup(struct dump *dump, struct atl_error *err)
     if (code != ATL_OK)
         return code;
     dump->request->hook = run->options->script != NULL ? build_hook(dump) : NULL;
-    code = backup_run_task(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err);
+    code = backup_run_work(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err);
     if (code != ATL_OK)
         return code;
     if (annotate(dump, &cause) != ATL_OK)
@@ -292,7 +294,7 @@ enum atl_code backup_task_vzdump(struct atl_task *task, const uint8_t *spec, siz
     if (code != ATL_OK)
         return code;
     run.title = "Backup";
-    run.lock_name = "vzdump";
+    run.queue_name = "vzdump";
     backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",
                    run.spec->job != NULL ? " " : "", run.spec->job != NULL ? run.spec->job : "",
                    run.spec->n_vmid, run.options->mode,

@@ -237,6 +237,7 @@ Atoll__Backup__V1__GuestBackup *backup_settings_request(const Atoll__Backup__V1_
     pb_backup_guest_backup_set_ionice(request, (uint32_t)options->ionice);
     pb_backup_guest_backup_set_stopwait_minutes(request, clamp(options->stopwait, 0, WAIT_MINUTES_MAX));
     pb_backup_guest_backup_set_stdexcludes(request, options->stdexcludes);
+    pb_backup_guest_backup_set_read_all(request, options->read_all);
     if (settings->fleecing != NULL && settings->fleecing->enabled)
         request->fleecing_storage = settings->fleecing->storage;
     if (performance != NULL && performance->has_max_workers)

@@ -1,3 +1,4 @@
 atl_unit_test(test_backup_schedule test_backup_schedule.c LIBS backup_jobs_core)
 atl_unit_test(test_backup_settings test_backup_settings.c LIBS backup_jobs_core)
+atl_unit_test(test_backup_turns test_backup_turns.c LIBS backup_jobs_core)
 atl_fuzzer(fuzz_backup_jobs fuzz_backup_jobs.c LIBS backup_jobs_core)
