@@ -53,6 +53,7 @@ class BackupMoves(unittest.TestCase):
         rest.post("/storage", storage="pool", type="dir", path=str(cls.shared / "pool"), shared=1, content="images")
         for storage in ("plain", "vault"):  # the store loses its power together with the guests
             testbed.atoll(1, "datastore", "create", storage, f"/srv/{storage}", "--storage", storage)
+        assert rest.get("/storage/plain")["namespace"] == "testbed", "the namespace is the name of the cluster"
         rest.put("/storage/vault", **{"encryption-key": "autogen"})
         cls.vm, cls.ct = Vm(testbed, VM, VM_WRITES), Container(testbed, CT, CT_WRITES)
         run_task(rest, 1, "qemu", vmid=VM, memory=128, agent="1", machine="q35", ostype="l26", serial0="socket",

@@ -88,7 +88,8 @@ struct storage_server_change *storage_server_prepare(struct storage_job *job, co
 {
     storage_read_secrets(job->agent, &job->config, &job->arena);
     struct storage_server_change *change = atl_arena_new(&job->arena, struct storage_server_change);
-    const char *corosync = atl_tree_cache_plain(atl_tree_cache_get(job->agent->tree_cache, "corosync.conf"));
+    const struct atl_file *file = atl_tree_cache_get(job->agent->tree_cache, "corosync.conf");
+    const char *corosync = file != NULL ? atl_arena_strndup(&job->arena, file->bytes, file->size) : NULL;
     change->id = id;
     change->default_namespace = storage_namespace_of(corosync, job->agent->node, &job->arena);
     change->settings = pb_storage_config_new(&job->arena);

@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/failed_logs.h"
 #include "drivers/dir.h"
 #include "pure/archive_name.h"
 
@@ -72,4 +73,5 @@ void dir_remove_log(int folder, const struct storage_volume *volume)
     char name[STORAGE_FILE_MAX + 4];
     if (log_name(volume, name))
         (void)unlinkat(folder, name, 0); /* a backup may have no log */
+    atl_backup_remove_failed_logs(folder, volume->file);
 }
