@@ -159,7 +159,8 @@ class BackupJobs(unittest.TestCase):
                      **{"prune-backups": "keep-last=1"})
         for option in ({"script": self.hook}, {"tmpdir": "/srv"}, {"bwlimit": 0}, {"stop": 1}, {"job-id": "x"}):
             self.refused(403, "Sys.Modify", bob.post, path, vmid=100, storage="backups", **option)
-        upid = bob.post(path, exclude="100", storage="backups")
+        self.refused(403, "stopwait", bob.post, path, vmid=100, storage="backups", stopwait=11)
+        upid = bob.post(path, stopwait=10, exclude="100", storage="backups")
         self.assertEqual(bob.wait(upid), "OK")
         self.assertIn("0 selected", self.log(upid))
 
@@ -186,6 +187,57 @@ class BackupJobs(unittest.TestCase):
             self.rest.wait(first)
         self.assertNotIn("101", [phase[2] for phase in self.phases()])
         self.assertEqual(list(self.dump.glob("*.vma")), [])
+
+    def tenant(self, name: str, vmid: int) -> Rest:
+        self.rest.post("/access/users", userid=name, password="a good one")
+        self.addCleanup(self.rest.delete, f"/access/users/{name}")
+        for path, role in ((f"/vms/{vmid}", "PVEVMUser"), ("/storage/backups", "PVEDatastoreUser")):
+            self.rest.put("/access/acl", path=path, users=name, roles=role)
+        user = Rest(self.env.node.url, self.env.ca)
+        user.login(name, "a good one")
+        return user
+
+    def stop_backups(self) -> None:
+        self.rest.wait(self.start(stop=1))
+        wait_for_api("the end of all tasks", 90, lambda: not self.rest.get(self.env.path("tasks"), source="active"))
+
+    def test_users_take_turns_and_one_cannot_fill_the_queue(self) -> None:
+        ann, path = self.tenant("ann@pve", CONTAINER), self.env.path("vzdump")
+        (self.folder / "hold-backup-start-100").touch()
+        long = self.start(vmid="100,101", storage="backups", script=self.hook)
+        self.addCleanup(self.stop_backups)
+        wait_for("the script", 60, lambda: len(self.phases()) == 3)
+        first = ann.post(path, vmid=CONTAINER, storage="backups")
+        wait_for("the queue", 60, lambda: "waiting for another job" in self.log(first))
+        for _ in range(15):
+            ann.post(path, vmid=CONTAINER, storage="backups")
+        self.assertRaisesRegex(ApiError, "you have 16 unfinished", ann.post, path, vmid=CONTAINER, storage="backups")
+        (self.folder / "hold-backup-start-101").touch()
+        (self.folder / "hold-backup-start-100").unlink()
+        self.rest.wait(first)  # before the second guest of the long task, which never ends
+        self.assertIn("Finished Backup of VM 100", self.log(long))
+
+    def test_a_guest_that_ignores_its_shutdown_holds_up_no_other_backup(self) -> None:
+        self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=140, memory=64, scsi0="local:0.004", start=1))
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("qemu", 140))))
+        self.addCleanup(lambda: self.rest.wait(self.rest.post(self.env.path("qemu", 140, "status", "stop"))))
+        waiting = self.tenant("tom@pve", 140).post(self.env.path("vzdump"), vmid=140, storage="backups", mode="stop")
+        self.addCleanup(self.stop_backups)
+        wait_for("the shutdown", 60, lambda: "Starting Backup of VM 140" in self.log(waiting))
+        self.rest.wait(self.start(vmid=100, storage="backups", lockwait=1))
+        self.assertEqual(self.rest.get(self.env.path("tasks", waiting, "status"))["status"], "running")
+
+    def test_pruning_removes_the_logs_of_older_failed_backups(self) -> None:
+        self.dump.mkdir(exist_ok=True)
+        for target in ({"storage": "backups"}, {"dumpdir": str(self.dump)}):
+            for file in self.dump.glob("*"):
+                file.unlink()
+            kept = {"101-2018_01_01-00_00_00.log", "100-2021_01_01-00_00_00.log", "100-2017_01_01-00_00_00.log",
+                    "100-2017_01_01-00_00_00.vma.zst", "100-2017_01_01-00_00_00.vma.zst.protected"}
+            for name in kept | {"100-2019_01_01-00_00_00.log", "100-2020_01_01-00_00_00.vma"}:
+                (self.dump / f"vzdump-qemu-{name}").touch()
+            self.rest.wait(self.start(vmid=100, **target, **{"prune-backups": "keep-last=1"}))
+            self.assertEqual({file.name[12:] for file in self.dump.glob("*") if file.name[16:20] <= "2021"}, kept, target)
 
     def test_a_scheduled_run_happens_once_and_its_failure_is_reported(self) -> None:
         self.env.atoll("access", "update-user", "root@pam", "--email", "admin@example.org")
@@ -312,6 +364,8 @@ class BackupJobs(unittest.TestCase):
         archive, = self.dump.glob("*.vma.zst")
         log = Path(str(archive).replace(".vma.zst", ".log"))
         self.assertIn("INFO: pruned backups:backup/" + old.name, log.read_text())
+        self.assertEqual([line.split("INFO: ")[1] for line in log.read_text().splitlines() if archive.name in line],
+                         [f"creating vzdump archive '{archive}'"])
         phases = [phase for phase in self.phases() if phase[2] == "101"]
         self.assertEqual([phase[0] for phase in phases],
                          ["backup-start", "pre-stop", "pre-restart", "post-restart", "backup-end", "log-end"])

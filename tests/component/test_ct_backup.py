@@ -4,6 +4,7 @@
 Needs root. The test uses private folders and namespaces."""
 import glob
 import hashlib
+import json
 import os
 import re
 import select
@@ -26,6 +27,7 @@ from support.deploy import certs
 from support.namespaces import isolate
 from support.paths import TOP
 from support.rest import ApiError, Rest
+from support.snapshots import chunk_path, hash_name, pbsblob, write_index
 from support.wait import wait_for, wait_for_api
 
 LXC = f"/nodes/{NODE}/lxc"
@@ -289,6 +291,8 @@ class RoundTrips(Case):
         archive = path_of(self.back_up(102, "local", mode="stop", compress="lzo", script=self.hook(""),
                                        exclude_path="*.bak"))
         self.assert_phases()
+        self.assertIn("left out by the pattern '*.bak': 1", self.log)
+        self.assertIn(f"creating vzdump archive '{archive}'", self.log)
         self.assert_runs(102)
         sh(f"mkdir unpacked; lzop -dc {archive} > plain.tar; tar -tf plain.tar > names; {GNU_TAR} -C unpacked -xf plain.tar",
            node.top)
@@ -351,6 +355,9 @@ class Incremental(Case):
         self.ok(rest.post(f"{LXC}/110/status/stop"))
         self.back_up(110, "vault")
         self.assertEqual(self.counts(), [0, 0])
+        self.assertIn("left out by .pxarexclude files: 1", self.log)
+        self.back_up(110, "vault", read_all=1)
+        self.assertGreater(self.counts()[1], 20 << 20)
         self.fails("pbs-entries-max", self.start_backup(110, "plain", performance="pbs-entries-max=5"))
         self.assertEqual(backups("plain", 110), [])
 
@@ -383,6 +390,23 @@ class Archives(Case):
                          ("local:120/vm-120-disk-0.raw,size=32M", set()))
         again = path_of(self.back_up(120, "local"))
         self.assertEqual(subprocess.check_output(["tar", "-xOf", again, "./etc/vzdump/pct.fw"]), b"[OPTIONS]\nenable: 0\n")
+
+    def test_a_folder_that_the_archive_names_twice_is_restored(self) -> None:
+        sh("mkdir -p twice/srv; echo kept > twice/srv/file", node.top)
+        volid = self.pack(129, "", "-C ../twice ./srv ./srv")
+        self.assertIn(b"./srv/file link to ./srv/file", subprocess.check_output(["tar", "-tvf", path_of(volid)]))
+        self.ok(self.start_restore(129, volid, rootfs="local:0"))
+        self.assertEqual((top / "local/images/129" / volumes(129)[0] / "srv/file").read_bytes(), b"kept\n")
+
+    def test_a_forced_restore_names_an_empty_volume_and_removes_the_snapshots_of_the_old_one(self) -> None:
+        self.create(119, start=0, mp0="local:0.02,mp=/scratch")
+        volid = self.back_up(119, "local")
+        self.ok(rest.post(f"{LXC}/119/snapshot", snapname="old"))
+        self.assertIn("@old", str(list((top / "local/images/119").rglob("*"))))
+        self.ok(upid := self.start_restore(119, volid, force=1))
+        self.assertIn("mp0: the volume 'local:119/vm-119-disk-1.raw' comes back empty", log_of(upid))
+        self.assertEqual(rest.get(f"{LXC}/119/config")["unused0"], "local:119/vm-119-disk-1.raw")
+        self.assertNotIn("@old", str(list((top / "local/images/119").rglob("*"))))
 
     def test_owners_survive_in_a_privileged_container_and_with_several_id_ranges(self) -> None:
         rest.post("/pools", poolid="old")
@@ -504,6 +528,25 @@ class Live(Case):
         self.assertIn("starts after the restore", log_of(upid))
         self.assert_runs(141)
 
+    def test_the_last_entry_of_an_archive_may_be_out_of_order(self) -> None:
+        self.create(146)
+        last, name, store = b"z" * 16, b".pxarexclude-cli", top / "server/test"
+        (root_of(146) / last.decode()).write_bytes(b"/tmp/?*\n")
+        os.chown(root_of(146) / last.decode(), SHIFT, SHIFT)
+        volid = self.back_up(146, "plain", pbs_change_detection_mode="legacy")
+        (folder,) = store.glob("ns/plain/ct/146/2*")
+        data = b"".join(pbsblob.decode(chunk_path(store, digest).read_bytes())
+                        for _, _, digest in pbsblob.read_index((folder / "root.pxar.didx").read_bytes()))
+        data = data.replace(last + b"\0", name + b"\0").replace(*(struct.pack("<Q", hash_name(text)) for text in (last, name)))
+        (folder / "root.pxar.didx").write_bytes(index := write_index(store, "root.pxar.didx", data, None))
+        manifest = json.loads(pbsblob.decode((folder / "index.json.blob").read_bytes()))
+        (entry,) = (row for row in manifest["files"] if row["filename"] == "root.pxar.didx")
+        entry["csum"] = hashlib.sha256(index[4096:]).hexdigest()
+        (folder / "index.json.blob").write_bytes(pbsblob.encode(json.dumps(manifest).encode()))
+        self.ok(self.start_restore(147, volid, **{"live-restore": 1}))
+        self.assertFalse((root_of(147) / last.decode()).exists())
+        self.assert_runs(147)
+
     def test_a_container_may_fill_its_volume_and_power_off(self) -> None:
         self.create(144, rootfs="local:0.06")
         data = os.urandom(12 << 20)
@@ -585,7 +628,7 @@ class Kills(Case):
         self.assert_nothing_left(130, before, "hook")
 
         upid = self.start_backup(130, "local", mode="suspend", bwlimit=1)
-        wait_for("the copy", 120, lambda: "writing" in log_of(upid))
+        wait_for("the copy", 120, lambda: "creating vzdump archive" in log_of(upid))
         rest.delete(f"{TASKS}/{urllib.parse.quote(upid, safe='')}")
         self.assert_nothing_left(130, before, "stop")
 

@@ -182,13 +182,15 @@ class VmBackup(unittest.TestCase):
 
     def test_a_foreign_archive_restores_and_keeps_its_firewall_rules(self) -> None:
         image = random.Random(1).randbytes(70000) + bytes(MIB) + b"end".ljust(4752, b"\0")
-        config = ("name: foreign\nparent: old\nlock: backup\nscsi0: lvm:vm-5-disk-0,size=1M\n"
+        config = ("name: foreign\nnovelty: 1\nparent: old\nlock: backup\nscsi0: lvm:vm-5-disk-0,size=1M\n"
                   "scsi1: local:100/vm-100-disk-0.raw\n"
                   "unused0: local:100/vm-100-disk-1.raw\n#qmdump#map:scsi0:drive-scsi0:lvm:raw:\n\n[old]\nname: old\n")
         archive = self.foreign_archive(110, config, image, "[RULES]\nOUT DROP\n")
         self.fails("'lvm' does not exist", "qemu", vmid=110, archive=archive)
         self.fails("change it after the restore", "qemu", vmid=110, archive=archive, scsi0="local:1")
-        self.do("qemu", vmid=110, archive=archive, storage="local")
+        log = self.do("qemu", vmid=110, archive=archive, storage="local")
+        for text in ("scsi1: the disk", "unused0: the disk", "novelty: the setting"):
+            self.assertIn(text + " does not come back", log)
         self.assertEqual(self.disk(110, "scsi0").read_bytes(), image)
         self.assertEqual({"parent", "lock", "scsi1", "unused0"} & set(self.config(110)), set())
         self.do("qemu", 110, "template")
@@ -229,9 +231,58 @@ class VmBackup(unittest.TestCase):
                            ("SDN.Use", "net0: virtio,bridge=vmbr0")):
             denied(text, self.foreign_archive(120, f"{disk}{line}\n"))
         denied("VM.Backup", self.foreign_archive(121, disk))
-        denied("root@pam", str(self.archive_path(121)))
+        denied("Sys.Modify", str(self.archive_path(121)))
         denied("/storage/local", self.foreign_archive(120, disk), storage="local")
         rest.wait(user.post(self.env.path("qemu"), vmid=120, archive=self.foreign_archive(120, disk)))
+
+    def test_extractconfig_hides_the_password_and_reads_a_path_with_sys_modify(self) -> None:
+        path, rest = self.env.path("vzdump", "extractconfig"), self.env.rest
+        config = "cipassword: $5$salt$hash\nname: kept\nscsi0: files:122/vm-122-disk-0.raw\n"
+        volume = self.foreign_archive(122, config)
+        masked = config.replace("$5$salt$hash", "**********")
+        self.assertEqual(rest.get(path, volume=volume), masked)
+        self.do("qemu", vmid=122, archive=volume)
+        self.assertIn("$5$salt$hash", self.env.atoll("store", "show", f"nodes/{self.env.name}/qemu-server/122.conf").stdout)
+        rest.post("/access/roles", roleid="Modifier", privs="Sys.Modify")
+        rest.post("/access/users", userid="reader@pve", password="a password of tests")
+        user = Rest(self.env.node.url, self.env.ca)
+        user.login("reader@pve", "a password of tests")
+        self.assertRaisesRegex(ApiError, "Sys.Modify", user.get, path, volume=str(self.archive_path(122)))
+        rest.put("/access/acl", path="/", users="reader@pve", roles="Modifier")
+        self.assertEqual(user.get(path, volume=str(self.archive_path(122))), masked)
+
+    def test_a_short_tpm_state_is_padded(self) -> None:
+        self.do("qemu", vmid=123, tpmstate0="local:1")
+        state = random.Random(2).randbytes(2240)
+        self.disk(123, "tpmstate0").write_bytes(state)
+        self.back_up(123, "files")
+        run(sys.executable, FORMATS / "vma.py", "extract", self.archive_path(123), self.top / "work" / "123")
+        self.assertTrue((self.top / "work/123/drive-tpmstate0-backup.raw").read_bytes() == state.ljust(4 * MIB, b"\0"))
+
+    def test_a_forced_restore_removes_the_snapshots_of_the_disks_that_it_keeps(self) -> None:
+        self.do("qemu", vmid=124, memory=64, freeze=1, scsihw="virtio-scsi-pci", scsi0="local:0.001,format=qcow2",
+                scsi1="local:0.001,format=qcow2,backup=0")
+        self.back_up(124, "files")
+        for live in (0, 1):
+            self.do("qemu", 124, "snapshot", snapname="again")
+            self.assertIn("again", run("qemu-img", "snapshot", "-l", self.disk(124, "scsi1")))
+            self.restore(124, "files", 124, force=1, **{"live-restore": live})
+            self.do("qemu", 124, "status", "stop")
+            self.assertEqual(run("qemu-img", "snapshot", "-l", self.disk(124, "scsi1")), "")
+
+    def test_a_disk_that_was_shrunk_and_grown_again_is_read_in_full(self) -> None:
+        self.do("qemu", vmid=145, scsi0="local:0.03125,format=qcow2")
+        self.write(145, "scsi0", "-P 1 0 20M")
+        self.back_up(145, "vault")
+        self.assertIn("scsi0: incremental", self.back_up(145, "vault"))
+        for size in ("19M", "8M"):  # inside the last chunk with data, and between two chunks
+            run("qemu-img", "resize", "--shrink", self.disk(145, "scsi0"), size)
+            run("qemu-img", "resize", self.disk(145, "scsi0"), "32M")
+            self.assertIn("scsi0: full", self.back_up(145, "vault"))
+            self.restore(146, "vault", 145, force=1)
+            self.assert_same(self.disk(145, "scsi0"), self.disk(146, "scsi0"))
+        self.assertIn("scsi0: full", self.back_up(145, "vault", **{"read-all": 1}))
+        self.assertIn("scsi0: incremental", self.back_up(145, "vault"))
 
     def test_a_failed_or_killed_restore_leaves_the_old_guest(self) -> None:
         self.do("qemu", vmid=130, scsi0="local:0.01,format=qcow2", scsi1="local:0.001,backup=0")
@@ -386,6 +437,17 @@ class VmBackup(unittest.TestCase):
         self.assertIn("after the whole archive", self.restore(161, "files", 160, **live))
         self.assertEqual(len(self.env.qemu_pids()), 1)
         self.do("qemu", 161, "status", "stop")
+
+    def test_a_live_restore_copies_no_holes(self) -> None:
+        self.do("qemu", vmid=166, memory=64, scsihw="virtio-scsi-pci", scsi0="local:0.0625", freeze=1)
+        self.write(166, "scsi0", "-P 1 33M 4k")
+        for storage in ("files", "plain"):
+            self.back_up(166, storage)
+            self.restore(167, storage, 166, force=1, **{"live-restore": 1})
+            self.do("qemu", 167, "status", "stop")
+            self.assert_same(self.disk(166, "scsi0"), self.disk(167, "scsi0"))
+            extents = json.loads(run("qemu-img", "map", "--output=json", self.disk(167, "scsi0")))
+            self.assertLessEqual(sum(row["length"] for row in extents if row["present"]), 4 * MIB, storage)
 
     def hold_live_restore(self, vmid: int, archive: str) -> tuple[str, str]:
         """Returns the task and the pid of its worker, which has begun to copy the first disk."""

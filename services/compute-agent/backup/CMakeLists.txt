@@ -8,4 +8,4 @@ target_sources(atoll-compute-agent PRIVATE vm_backup.c vm_bitmap.c vm_contents.c
 
 target_sources(atoll-compute-agent PRIVATE ct_backup.c ct_restore.c ct_restore_live.c ct_task_backup.c
   ct_task_restore.c ct_transfer.c)
-target_link_libraries(atoll-compute-agent PRIVATE ct_helper)
+target_link_libraries(atoll-compute-agent PRIVATE ct_helper atl_failed_logs)

@@ -9,6 +9,7 @@
 #include "atoll/backup/v1/assist.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
+#include "backup/failed_logs.h"
 #include "backup/restore_test.h"
 #include "io/fs.h"
 #include "io/log.h"
@@ -40,6 +41,8 @@ static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backu
     if (info->progress >= 0) {
         pb_backup_follow_reply_set_progress(reply, info->progress);
         reply->progress_text = info->progress_text;
+        pb_backup_follow_reply_set_waits_for_guest(
+            reply, strcmp(info->progress_text, COMPUTE_BACKUP_SHUTDOWN_TEXT) == 0);
     }
     if (info->state == ATL_TASK_STOPPED && part.start + part.count >= part.total)
         reply->exit = info->exit;
@@ -152,6 +155,7 @@ static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
             return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
         (void)unlinkat(fd, atl_arena_format(&arena, "%.*s.log", (int)archives[i].stem_length, file), 0);
         (void)unlinkat(fd, atl_arena_format(&arena, "%s.notes", file), 0);
+        atl_backup_remove_failed_logs(fd, file);
         atl_task_log(task, "pruned %s", file);
     }
     return ATL_OK;

@@ -24,6 +24,9 @@ void compute_ct_backup_start(struct compute_agent *compute, struct atl_request *
 void compute_backup_task_reply(struct compute_agent *compute, struct atl_request *request, const char *type,
                                uint32_t vmid, const char *user, const ProtobufCMessage *spec);
 
+/* The progress text of a backup during the shutdown of its guest. JobAssist.Follow reports it. */
+#define COMPUTE_BACKUP_SHUTDOWN_TEXT "waiting for the guest to shut down"
+
 /* --- for workers --- */
 
 /* Runs one phase of the backup's hook script, if it has one, and copies the output to the log. */
@@ -46,6 +49,9 @@ ATL_MUST_CHECK enum atl_code compute_backup_locate(struct atl_task *task, const 
                                                    struct atl_arena *arena,
                                                    const Atoll__Backup__V1__BackupPlace **ret_place,
                                                    struct atl_error *err);
+
+/* Logs the path of a new archive, in the line that scripts look for. No other line may name the archive. */
+void compute_backup_log_archive(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place);
 
 /* An archive being written. Until the commit it has no name, so a killed worker leaves nothing. */
 struct compute_archive {

@@ -69,5 +69,6 @@ ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *work
 /* Steps of the journal. */
 compute_ct_step_fn compute_ct_step_end_backup;   /* end-backup SNAPSHOT|- thaw|keep|start */
 compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - KEEP... */
+compute_ct_step_fn compute_ct_step_end_restore;  /* end-restore COUNT [SNAPSHOT VOLUME]... KEEP... */
 
 #endif

@@ -16,7 +16,7 @@
 #include "io/random.h"
 #include "pure/tags.h"
 
-enum { WARNINGS_MAX = 8 };
+enum { WARNINGS_MAX = 128 };
 
 struct restore_op { /* in the request's arena */
     struct compute_ct_module *module;
@@ -142,6 +142,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
             op->arena,
             "the setting '%.60s' of the backup was left out: it is invalid, or needs Sys.Modify on /",
             dropped[i]);
+    op->spec->remark = compute_ct_restore_remarks(&restore, op->arena, &op->spec->n_remark);
     compute_ct_warn(op->request, config);
     char *text = compute_ct_backup_config(&doc);
     op->spec->has_source = true;

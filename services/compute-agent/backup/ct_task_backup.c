@@ -84,6 +84,7 @@ static void apply_options(struct backup_op *op)
     pb_lxc_files_spec_set_entries_max(spec, spec->pxar ? backup->entries_max : 0);
     pb_backup_files_job_set_action(job, "backup");
     pb_backup_files_job_set_threads(job, backup->threads);
+    pb_backup_files_job_set_read_all(job, backup->read_all);
     pb_backup_files_job_copy_change_detection(
         job, arena, backup->change_detection != NULL ? backup->change_detection : "metadata");
     if (backup->has_ionice) /* the programs inherit it; only some schedulers use it */
@@ -277,7 +278,10 @@ static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
     struct compute_ct_task *worker = op->worker;
     const Atoll__Backup__V1__BackupPlace *place = op->transfer.job->place;
     struct atl_error error = {0};
-    atl_task_log(worker->task, "writing '%s'", place->volid);
+    if (place->repository != NULL)
+        atl_task_log(worker->task, "writing '%s'", place->volid);
+    else
+        compute_backup_log_archive(worker->task, place);
     enum atl_code code = read_files(op, &error);
     if (code != ATL_OK && op->transfer.may_retry) {
         atl_task_warn(worker->task, "%s; reading all files", error.text);
@@ -299,7 +303,9 @@ static enum atl_code run_method(struct backup_op *op, struct atl_error *err)
         code = run_hook(op, "pre-stop", err);
     if (op->method == READ_AFTER_STOP && code == ATL_OK) {
         atl_task_log(op->worker->task, "shutting down the container");
+        atl_task_progress(op->worker->task, 0, COMPUTE_BACKUP_SHUTDOWN_TEXT);
         code = compute_ct_halt_guest(op->worker, false, err);
+        atl_task_progress(op->worker->task, 0, "reading the files");
     }
     return code == ATL_OK ? write_backup(op, err) : code;
 }

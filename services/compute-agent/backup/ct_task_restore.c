@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/backup/v1/files.msg.h"
@@ -19,6 +20,7 @@
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "tree/txn.h"
 
@@ -77,6 +79,8 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
     for (size_t i = 0; i < spec->n_volume; i++)
         prepare_mount(worker->doc.now->config, spec->map, spec->volume[i]->mount);
     atl_task_log(worker->task, "restoring '%s'", place->volid);
+    for (size_t i = 0; i < worker->spec->n_remark; i++)
+        atl_task_log(worker->task, "%s", worker->spec->remark[i]);
     struct compute_ct_transfer transfer = {
         .spec = spec, .job = &job, .archive_fd = fd, .total_bytes = place->size};
     return create->live_restore ? compute_ct_restore_live(worker, checked, &transfer, err)
@@ -159,16 +163,44 @@ enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_
 
 /* --- over an existing container --- */
 
-/* The step keeps the volumes that had the container's id, but did not belong to its configuration. */
-static const char *build_journal(struct compute_ct_task *worker)
+/* Returns " VOLUME" for each volume that has the container's id, but does not belong to its configuration. */
+static const char *list_foreign_volumes(struct compute_ct_task *worker)
 {
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
-    const char *journal = "undo-copy";
+    const char *words = "";
     for (size_t i = 0; i < worker->spec->n_keep; i++)
         if (!compute_cleanup_keeps(named, count, worker->spec->keep[i]))
-            journal = atl_arena_format(&worker->arena, "%s %s", journal, worker->spec->keep[i]);
-    return journal;
+            words = atl_arena_format(&worker->arena, "%s %s", words, worker->spec->keep[i]);
+    return words;
+}
+
+/* The new file has no snapshots, so nothing else could remove them from the volumes that it keeps. */
+enum atl_code compute_ct_step_end_restore(struct compute_ct_task *worker, char *const *words,
+                                          struct atl_error *err)
+{
+    unsigned long count = strtoul(*words++, NULL, 10);
+    enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
+    for (; code == ATL_OK && count > 0 && words[0] != NULL && words[1] != NULL; count--, words += 2) {
+        struct atl_error error = {0};
+        if (compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[1], words[0],
+                                          &error) == ATL_OK)
+            atl_task_log(worker->task, "removed the old snapshot '%s' of '%s'", words[0], words[1]);
+        else
+            atl_task_warn(worker->task, "cannot remove the old snapshot '%s' of '%s': %s", words[0], words[1],
+                          error.text);
+    }
+    return code == ATL_OK ? compute_ct_step_undo_copy(worker, words, err) : code;
+}
+
+static char *build_last_journal(struct compute_ct_task *worker, const struct compute_ct_doc *old,
+                                const char *foreign)
+{
+    size_t count = 0;
+    const char *snapshots = compute_ct_orphaned_snapshots(old, &worker->doc, &count);
+    if (count == 0)
+        return atl_arena_format(&worker->arena, "undo-copy%s", foreign);
+    return atl_arena_format(&worker->arena, "end-restore %zu%s%s", count, snapshots, foreign);
 }
 
 enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -181,15 +213,17 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec
                                         compute_ct_task_is_running(&worker, worker.vmid), err);
     if (code != ATL_OK)
         return code;
-    char *journal = atl_arena_strdup(&worker.arena, build_journal(&worker));
-    code = compute_ct_journal_write(&worker, "disk", journal, err);
-    const Atoll__Lxc__V1__Config *old = worker.doc.now->config;
+    const char *foreign = list_foreign_volumes(&worker);
+    code = compute_ct_journal_write(&worker, "disk", atl_arena_format(&worker.arena, "undo-copy%s", foreign),
+                                    err);
+    const struct compute_ct_doc old = worker.doc;
     const bool restores = worker.spec->create->restore;
     if (code == ATL_OK)
-        code = restores ? fill_volumes(&worker, old, err) : compute_ct_fill_from_template(&worker, err);
+        code = restores ? fill_volumes(&worker, old.now->config, err)
+                        : compute_ct_fill_from_template(&worker, err);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker.doc, "disk");
-        worker.doc.now->journal = journal;
+        worker.doc.now->journal = build_last_journal(&worker, &old, foreign);
         code = commit_files(&worker, err);
         compute_crash_at_step(task, "ct-restore-committed");
     }

@@ -90,6 +90,11 @@ enum atl_code compute_backup_locate(struct atl_task *task, const char *archive, 
     return ATL_OK;
 }
 
+void compute_backup_log_archive(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place)
+{
+    atl_task_log(task, "creating vzdump archive '%s'", place->path);
+}
+
 static char *folder_of(const char *path)
 {
     return atl_format("%.*s/", (int)(strrchr(path, '/') - path), path);

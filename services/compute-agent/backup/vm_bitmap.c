@@ -20,7 +20,9 @@ static bool is_reliable(struct json_object *bitmap)
 void compute_vm_choose_bitmap(struct compute_vm_task *worker, struct compute_vm_source *source,
                               struct json_object *bitmaps)
 {
-    for (size_t i = 0; source->stem != NULL && i < compute_json_count(bitmaps); i++) {
+    if (source->stem == NULL || worker->spec->backup->read_all)
+        return;
+    for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
         struct json_object *bitmap = json_object_array_get_idx(bitmaps, i);
         const char *name = compute_json_text(bitmap, "name");
         int64_t time = compute_bitmap_time(name, source->stem);

@@ -146,8 +146,9 @@ static enum atl_code locate_file(struct contents_op *op, const char *path, struc
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     struct atl_archive_name name;
-    if (!compute_is_root(op->request))
-        return atl_fail(err, ATL_E_DENIED, op->field, "only root@pam may give the path of an archive");
+    if (require(op, "/", "Sys.Modify", NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_DENIED, op->field,
+                        "Permission check failed (/, Sys.Modify): %s is a path, not a volume", op->field);
     if (!atl_archive_name_parse(strrchr(path, '/') + 1, &name))
         return atl_fail(
             err, ATL_E_INVALID, op->field,
@@ -180,7 +181,7 @@ static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *place,
 {
     Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
     (void)place;
-    reply.value = contents->config;
+    reply.value = compute_backup_mask_config(contents->config, atl_request_arena(request));
     atl_request_reply(request, &reply.base);
 }
 

@@ -210,9 +210,10 @@ static enum atl_code copy_firmware(struct backup *backup, const struct compute_v
     if (code != ATL_OK)
         return code;
     ATL_CLOSE_AT_EXIT int fd = memfd_create(source->disk->name, MFD_CLOEXEC);
-    if (fd < 0 || !atl_write_all(fd, content.data, content.length))
+    source->image->size_bytes = compute_backup_firmware_size(source->disk->name, content.length);
+    if (fd < 0 || !atl_write_all(fd, content.data, content.length) ||
+        ftruncate(fd, (off_t)source->image->size_bytes) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot copy %s: %s", source->disk->name, strerror(errno));
-    source->image->size_bytes = content.length;
     pb_backup_image_disk_set_fd(source->image, compute_vm_mover_pass(&backup->mover, ATL_STEAL_FD(fd)));
     return ATL_OK;
 }
@@ -263,6 +264,18 @@ static enum atl_code capture_running(struct backup *backup, struct atl_error *er
     return code;
 }
 
+static enum atl_code open_stopped(struct backup *backup, struct compute_vm_source *source,
+                                  struct atl_error *err)
+{
+    const bool is_raw = strcmp(source->format, "raw") == 0;
+    if (is_raw && strcmp(source->disk->name, "tpmstate0") == 0)
+        return copy_firmware(backup, source, err);
+    enum atl_code code = is_raw ? ATL_OK : compute_vm_inspect_image(backup->worker, source, err);
+    if (code != ATL_OK)
+        return code;
+    return compute_vm_mover_open_image(&backup->mover, source->image, source->path, source->format, err);
+}
+
 static enum atl_code capture_stopped(struct backup *backup, struct atl_error *err)
 {
     enum atl_code code = run_hook(backup, "pre-restart", err);
@@ -270,14 +283,8 @@ static enum atl_code capture_stopped(struct backup *backup, struct atl_error *er
         code = backup->worker->driver->resume(backup->worker->hypervisor, backup->worker->spec->vmid, err);
     if (code == ATL_OK)
         code = run_hook(backup, "post-restart", err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
-        struct compute_vm_source *source = &backup->sources[i];
-        if (strcmp(source->format, "raw") != 0)
-            code = compute_vm_inspect_image(backup->worker, source, err);
-        if (code == ATL_OK)
-            code =
-                compute_vm_mover_open_image(&backup->mover, source->image, source->path, source->format, err);
-    }
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
+        code = open_stopped(backup, &backup->sources[i], err);
     return code;
 }
 
@@ -288,8 +295,11 @@ static enum atl_code restart_paused(struct backup *backup, struct atl_error *err
     int64_t minutes =
         backup->spec->has_stopwait_minutes ? backup->spec->stopwait_minutes : DEFAULT_STOPWAIT_MINUTES;
     enum atl_code code = compute_vm_write_note(worker, "restart", "1", err);
-    if (code == ATL_OK)
-        code = compute_vm_shut_down(worker, minutes * 60, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_progress(worker->task, 0, COMPUTE_BACKUP_SHUTDOWN_TEXT);
+    code = compute_vm_shut_down(worker, minutes * 60, err);
+    atl_task_progress(worker->task, 0, "opening the disks");
     if (code != ATL_OK)
         return code;
     compute_crash_at_step(worker->task, "vm-backup-stopped");
@@ -319,6 +329,7 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
     job->ionice = spec->ionice;
     if (backup->place->repository != NULL)
         return ATL_OK;
+    compute_backup_log_archive(worker->task, backup->place);
     code = compute_archive_open(worker->task, backup->place->path, &backup->archive, err);
     int fd = code == ATL_OK ? fcntl(backup->archive.fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (fd >= 0)
@@ -367,7 +378,8 @@ static enum atl_code back_up(struct compute_vm_task *worker, struct atl_error *e
     for (const struct compute_vm_source *at = backup.sources; at < backup.sources + backup.source_count; at++)
         if (!backup.is_live && at->stem != NULL && strcmp(at->format, "qcow2") == 0)
             compute_vm_renew_bitmap(worker, at);
-    atl_task_log(worker->task, "created '%s'", backup.place->volid);
+    if (backup.place->repository != NULL)
+        atl_task_log(worker->task, "created '%s'", backup.place->volid);
     (void)!compute_vm_write_note(worker, "complete", "1", NULL); /* without it, the next backup reads all */
     return ATL_OK;
 }

@@ -17,7 +17,9 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "move/move.h"
+#include "pure/volid.h"
 #include "tree/txn.h"
+#include "vm/qmp.h"
 
 static bool is_new_guest(const struct compute_vm_task *worker)
 {
@@ -45,6 +47,9 @@ static enum atl_code check_restore(struct compute_vm_task *worker, struct atl_er
     enum atl_code code = ATL_OK;
     for (const char **volid = volumes; code == ATL_OK && *volid != NULL; volid++)
         code = compute_volume_is_base(*volid) ? compute_vm_check_no_clones(worker, *volid, err) : ATL_OK;
+    const char *snapshots = compute_restore_list_snapshots(&worker->file);
+    if (code == ATL_OK && snapshots[0] != '\0')
+        code = compute_vm_write_note(worker, "snapshots", snapshots, err);
     return code == ATL_OK ? compute_vm_note_dropped(worker, volumes, err) : code;
 }
 
@@ -194,6 +199,58 @@ static enum atl_code write_durable_note(struct compute_vm_task *worker, const ch
     return code;
 }
 
+/* --- old snapshots --- */
+
+/* After a live restore, QEMU has the attached disks open. */
+static enum atl_code delete_snapshot(struct compute_vm_task *worker, const struct compute_disk *disk,
+                                     const char *name, struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const char *node = NULL;
+    enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
+    if (code != ATL_OK)
+        return code;
+    if (disk->role != COMPUTE_DISK_DATA || info->snapshots == NULL ||
+        strcmp(info->snapshots, "internal") != 0 || worker->driver->qmp == NULL ||
+        !compute_vm_is_active(worker))
+        return compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, disk->volid,
+                                             name, err);
+    code = compute_qmp_find_node(worker, disk->name, &node, err);
+    if (code != ATL_OK)
+        return code;
+    return compute_qmp_run(worker, "blockdev-snapshot-delete-internal-sync",
+                           COMPUTE_JSON({"device", .text = node}, {"name", .text = name}), err);
+}
+
+static const struct compute_disk *find_volume(struct compute_vm_task *worker, const char *volid)
+{
+    const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
+    while (disk->name != NULL && !atl_volid_same(disk->volid, volid))
+        disk++;
+    return disk->name != NULL ? disk : NULL;
+}
+
+/* The restored file has no snapshots, so nothing else could remove them from the volumes that it keeps. */
+static void delete_old_snapshots(struct compute_vm_task *worker)
+{
+    const struct compute_snapshots file = compute_file_snapshots(&worker->file);
+    for (const char **line =
+             compute_guest_split_lines(compute_vm_read_note(worker, "snapshots"), &worker->arena);
+         *line != NULL; line++) {
+        char *volid = atl_arena_strdup(&worker->arena, *line);
+        const char *name = strsep(&volid, " ");
+        const struct compute_disk *disk = volid != NULL ? find_volume(worker, volid) : NULL;
+        struct atl_error error = {0};
+        if (disk == NULL || compute_snapshots_find(&file, name) != NULL)
+            continue;
+        if (delete_snapshot(worker, disk, name, &error) == ATL_OK)
+            atl_task_log(worker->task, "%s: removed the old snapshot '%s'", disk->name, name);
+        else
+            atl_task_warn(worker->task, "%s: cannot remove the old snapshot '%s': %s", disk->name, name,
+                          error.text);
+    }
+}
+
 /* --- the operation --- */
 
 static bool can_run_live(struct compute_vm_task *worker, const Atoll__Backup__V1__BackupPlace *place)
@@ -241,6 +298,8 @@ static enum atl_code restore_guest(struct compute_vm_task *worker, struct atl_er
     if (code != ATL_OK)
         return code;
     atl_task_log(worker->task, "restoring '%s'", place->volid);
+    for (size_t i = 0; i < restore->n_remark; i++)
+        atl_task_log(worker->task, "%s", restore->remark[i]);
     const char *live_drives = can_run_live(worker, place) ? "" : NULL;
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
@@ -268,6 +327,8 @@ static enum atl_code settle_restore(struct compute_vm_task *worker, struct atl_e
         if (code == ATL_OK)
             code = compute_file_read(previous, strlen(previous), &worker->arena, &worker->file, err);
     }
+    if (code == ATL_OK)
+        delete_old_snapshots(worker);
     /* Only a restored file has `meta`. The agent removes a file with this lock if the task cannot. */
     if (code == ATL_OK && is_new_guest(worker) && worker->file.main->state->meta == NULL) {
         worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "create");

@@ -35,6 +35,8 @@ static void restore_container(const char *text, size_t choice, struct atl_arena 
     atl_assert(code == ATL_OK);
     request.config = given[0] != '\0' ? doc.now->config : NULL;
     pb_lxc_create_request_set_unique(&request, (choice & 8) != 0);
+    size_t remark_count = 0;
+    (void)compute_ct_restore_remarks(&restore, arena, &remark_count);
     if (compute_ct_restore_doc(&restore, arena, &doc, &dropped, NULL) != ATL_OK)
         return;
     atl_assert(doc.now->config->n_unused == 0 &&
@@ -59,6 +61,7 @@ static void restore_vm(const char *text, size_t choice, struct atl_arena *arena)
         disk->size_bytes = 1 << 20;
         pb_backup_image_contents_add_disk(&contents, arena, NULL, disk);
     }
+    (void)compute_backup_mask_config(text, arena);
     if (compute_restore_plan(&input, arena, &plan, NULL) == ATL_OK)
         atl_assert(plan.config->n_unused == 0);
 }
@@ -69,8 +72,8 @@ static void match_patterns(const char *text, struct atl_arena *arena)
     char *rest = atl_arena_strndup(arena, text, strnlen(text, PATTERN_BYTES_MAX));
     for (const char *line = strsep(&rest, "\n"); line != NULL; line = strsep(&rest, "\n"))
         list = compute_ct_exclude_add(list, "srv", line, arena);
-    (void)compute_ct_is_excluded(list, "srv/a/b.tmp", false);
-    (void)compute_ct_is_excluded(list, "srv/a", true);
+    (void)compute_ct_is_excluded(list, "srv/a/b.tmp", false, NULL);
+    (void)compute_ct_is_excluded(list, "srv/a", true, NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
+#include "core/ct/slots.h"
 #include "core/ct/volume.h"
+#include "core/guest/cleanup.h"
 
 enum { DEFAULT_GIB = 4 };
 
@@ -123,6 +125,64 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
     compute_ct_doc_new(config, arena, ret_doc);
     *ret_dropped = copy_raw_lines(&saved.sections[0], restore->keeps_raw, ret_doc);
     return ATL_OK;
+}
+
+static const char *explain_loss(const Atoll__Lxc__V1__Config *saved, const char *slot, bool is_replaced)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(saved, slot);
+    if (strncmp(slot, "unused", 6) == 0)
+        return "does not come back: backups have no data of unused volumes";
+    if (mp == NULL)
+        return NULL;
+    if (!mp->backup)
+        return is_replaced ? "does not come back: the backup has no files of it (no backup=1)"
+                           : "comes back empty: the backup has no files of it (no backup=1)";
+    return is_replaced ? "is replaced by the volumes of the request, which get its files" : NULL;
+}
+
+char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, struct atl_arena *arena,
+                                  size_t *ret_count)
+{
+    const Atoll__Lxc__V1__Config *given = restore->request->config;
+    struct compute_ct_doc saved;
+    char **remarks = NULL;
+    size_t capacity = 0;
+    *ret_count = 0;
+    if (compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, NULL) != ATL_OK)
+        return NULL;
+    for (const struct compute_ct_slot *slot = compute_ct_slots(saved.now->config, arena); slot->name != NULL;
+         slot++) {
+        const char *loss =
+            explain_loss(saved.now->config, slot->name, given != NULL && given->rootfs != NULL);
+        if (loss == NULL)
+            continue;
+        remarks = atl_arena_grow(arena, remarks, *ret_count, &capacity, sizeof *remarks);
+        remarks[(*ret_count)++] =
+            atl_arena_format(arena, "%s: the volume '%.200s' %s", slot->name, *slot->volume, loss);
+    }
+    return remarks;
+}
+
+const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
+                                          size_t *ret_count)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    size_t kept_count = 0;
+    char *const *kept = compute_ct_doc_volumes(doc, &kept_count);
+    *ret_count = 0;
+    for (const struct atl_section *section = old->sections; section < old->sections + old->count; section++) {
+        const Atoll__Lxc__V1__File *file = (const void *)section->message;
+        if (!compute_snapshots_is_snapshot(section) || file->config == NULL)
+            continue;
+        for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(file->config, doc->arena);
+             slot->name != NULL; slot++) {
+            if (slot->repeated || !compute_cleanup_keeps(kept, kept_count, *slot->volume))
+                continue;
+            atl_buf_printf(&text, " %s %s", section->name, *slot->volume);
+            ++*ret_count;
+        }
+    }
+    return atl_arena_strdup(doc->arena, text.length > 0 ? text.data : "");
 }
 
 /* Before Linux 6.5, overlayfs opens the files of its layers without a fanotify event. */

@@ -31,6 +31,14 @@ ATL_MUST_CHECK enum atl_code compute_ct_restore_doc(const struct compute_ct_rest
                                                     struct atl_arena *arena, struct compute_ct_doc *ret_doc,
                                                     const char ***ret_dropped, struct atl_error *err);
 
+/* Lists a line for each volume of the backup's configuration that does not come back with its files. */
+char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, struct atl_arena *arena,
+                                  size_t *ret_count);
+
+/* Returns " SNAPSHOT VOLUME" for each snapshot of `old` on a volume that `doc` keeps, and their number. */
+const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
+                                          size_t *ret_count);
+
 /* Returns why the container cannot run during its restore, or NULL. kernel: the release, such as "6.1.0-9".
  */
 const char *compute_ct_live_restore_obstacle(const Atoll__Lxc__V1__Config *config, const char *kernel);

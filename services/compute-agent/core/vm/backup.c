@@ -8,11 +8,18 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "core/vm/update.h"
 #include "pure/fnv.h"
+#include "pure/lines.h"
 #include "pure/volid.h"
 
 #define MAP_PREFIX "#qmdump#map:"
 
-enum { STORAGE_SIZE = 101, FIRMWARE_MAX = 64 << 20 };
+enum {
+    STORAGE_SIZE = 101,
+    FIRMWARE_MAX = 64 << 20,
+    TPM_STATE_BYTES = 4 << 20,
+    SECTOR = 512,
+    REMARKS_MAX = 128
+};
 
 /* --- backup --- */
 
@@ -53,6 +60,32 @@ void compute_backup_write_map(const struct compute_disk *disk, const char *forma
     bool has_storage = compute_volume_storage(disk->volid, storage, sizeof storage);
     atl_buf_printf(out, MAP_PREFIX "%s:%s:%s:%s:\n", disk->name, compute_backup_device(disk->name, &arena),
                    has_storage ? storage : "", format);
+}
+
+char *compute_backup_mask_config(const char *text, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (const char *line = text; *line != '\0';) {
+        const size_t length = strcspn(line, "\n");
+        char *key = NULL, *value = NULL;
+        (void)atl_text_pair(atl_arena_strndup(arena, line, length), &key, &value);
+        if (strcmp(atl_text_lower(key), "cipassword") == 0)
+            atl_buf_text(&out, "cipassword: " ATL_SECRET_MASK);
+        else
+            atl_buf_add(&out, line, length);
+        line += length;
+        if (*line == '\n')
+            atl_buf_char(&out, *line++);
+    }
+    return atl_arena_strdup(arena, out.length > 0 ? out.data : "");
+}
+
+/* swtpm cuts its file to any length, but other programs restore only whole sectors. */
+uint64_t compute_backup_firmware_size(const char *drive, uint64_t file_bytes)
+{
+    if (strcmp(drive, "tpmstate0") != 0)
+        return file_bytes;
+    return file_bytes < TPM_STATE_BYTES ? TPM_STATE_BYTES : (file_bytes + SECTOR - 1) / SECTOR * SECTOR;
 }
 
 #define BITMAP_PREFIX "atoll-backup-"
@@ -104,6 +137,33 @@ struct planner {
     size_t capacity;
 };
 
+static void add_remark(struct planner *planner, const char *text)
+{
+    Atoll__Qemu__V1__Restore *restore = planner->plan.restore;
+    if (restore->n_remark <= REMARKS_MAX)
+        pb_qemu_restore_add_remark(
+            restore, planner->arena, NULL,
+            atl_arena_strdup(planner->arena,
+                             restore->n_remark < REMARKS_MAX ? text : "further settings do not come back"));
+}
+
+/* The remarks name no values, which may be secrets. */
+static void remark_on_file(struct planner *planner, const struct compute_file *file)
+{
+    struct atl_arena *arena = planner->arena;
+    for (size_t i = 0; i < file->sections[0].unknown_count; i++)
+        add_remark(planner,
+                   atl_arena_format(arena, "%.60s: the setting does not come back: it is unknown or invalid",
+                                    file->sections[0].unknown[i].key));
+    for (const struct compute_disk *disk = compute_disks(file->main->config, arena); disk->name != NULL;
+         disk++)
+        if (disk->role == COMPUTE_DISK_UNUSED)
+            add_remark(planner,
+                       atl_arena_format(
+                           arena, "%s: the disk does not come back: backups have no data of unused disks",
+                           disk->name));
+}
+
 /* Other writers put comments with their own data anywhere in the file. They are not the description. */
 static enum atl_code read_settings(struct planner *planner, struct atl_error *err)
 {
@@ -123,6 +183,7 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
     const char *text = atl_arena_strdup(planner->arena, settings.length > 0 ? settings.data : "");
     if (compute_file_read(text, strlen(text), planner->arena, &file, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
+    remark_on_file(planner, &file);
     file.main->config->n_unused = 0;
     /* Each value passes the checks of a parameter. */
     const struct compute_setting *list = compute_settings(file.main->config, planner->arena, &count);
@@ -220,6 +281,9 @@ static enum atl_code plan_disk(struct planner *planner, struct compute_disk *dis
         return atl_fail(err, ATL_E_INVALID, "archive", "the backup lacks the data of %s", disk->name);
     if (disk->volid[0] != '/' && !is_still_attached(planner, disk)) {
         planner->plan.omitted = compute_list_add(planner->plan.omitted, disk->name, arena);
+        add_remark(planner, atl_arena_format(
+                                arena, "%s: the disk does not come back: the backup has no data of '%.200s'",
+                                disk->name, disk->volid));
         compute_config_drop_disk(planner->plan.config, disk->name, arena);
     }
     return ATL_OK;
@@ -287,4 +351,20 @@ void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,
             !atl_volid_named(text.data, text.length, disk->volid))
             compute_unused_add(file->main->config, disk->volid, file->arena);
     }
+}
+
+const char *compute_restore_list_snapshots(const struct compute_file *file)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    for (const struct atl_section *section = file->sections; section < file->sections + file->count;
+         section++) {
+        if (!compute_snapshots_is_snapshot(section))
+            continue;
+        for (const struct compute_disk *disk =
+                 compute_disks(compute_section_settings(section, file->arena)->config, file->arena);
+             disk->name != NULL; disk++)
+            if (compute_disk_has_state(disk) && disk->volid[0] != '/')
+                atl_buf_printf(&text, "%s %s\n", section->name, disk->volid);
+    }
+    return atl_arena_strdup(file->arena, text.length > 0 ? text.data : "");
 }

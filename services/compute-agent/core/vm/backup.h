@@ -17,6 +17,11 @@ ATL_MUST_CHECK enum atl_code compute_backup_write_config(const struct compute_fi
 /* Appends the line that makes a restore read the disk. */
 void compute_backup_write_map(const struct compute_disk *disk, const char *format, struct atl_buf *out);
 
+/* Returns the configuration of a backup with a mask instead of each value of cipassword. */
+char *compute_backup_mask_config(const char *text, struct atl_arena *arena);
+/* Returns the size that EFI variables or a TPM state of `file_bytes` get in a backup. Zeros pad them. */
+uint64_t compute_backup_firmware_size(const char *drive, uint64_t file_bytes);
+
 /*
  * A bitmap records the changes since one backup. Its name is FAMILY + ORIGIN + TIME. The family names the
  * target storage. The origin is a hash of the repository, the guest and the drive, because a volume can move.
@@ -54,7 +59,7 @@ struct compute_restore_input {
 struct compute_restore_plan {
     /* A disk with data is a request for a new volume, so that it passes the checks of a creation. */
     Atoll__Qemu__V1__Config *config;
-    Atoll__Qemu__V1__Restore *restore; /* with `disk` and `firewall` */
+    Atoll__Qemu__V1__Restore *restore; /* with `disk`, `firewall` and `remark` */
     const char *omitted;               /* list of the drives that the backup has no data for */
 };
 
@@ -67,5 +72,7 @@ ATL_MUST_CHECK enum atl_code compute_restore_plan(const struct compute_restore_i
 void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,
                                   const Atoll__Qemu__V1__Restore *restore, uint32_t vmid,
                                   struct compute_file *file);
+/* Returns a line "SNAPSHOT VOLUME" for each disk of each snapshot in the file. */
+const char *compute_restore_list_snapshots(const struct compute_file *file);
 
 #endif

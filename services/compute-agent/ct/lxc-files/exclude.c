@@ -46,10 +46,15 @@ static bool matches(const struct compute_ct_exclude *exclude, const char *path)
     }
 }
 
-bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder)
+bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder,
+                            size_t *ret_position)
 {
-    for (; list != NULL; list = list->next)
-        if ((is_folder || !list->folders_only) && matches(list, path))
-            return !list->includes;
+    for (size_t position = 0; list != NULL; list = list->next, position++) {
+        if ((list->folders_only && !is_folder) || !matches(list, path))
+            continue;
+        if (ret_position != NULL)
+            *ret_position = position;
+        return !list->includes;
+    }
     return false;
 }

@@ -52,7 +52,9 @@ struct compute_ct_exclude;
 const struct compute_ct_exclude *compute_ct_exclude_add(const struct compute_ct_exclude *list,
                                                         const char *folder, const char *pattern,
                                                         struct atl_arena *arena);
-bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder);
+/* ret_position, which may be NULL, gets the place of the excluding pattern in the list. */
+bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder,
+                            size_t *ret_position);
 
 /* --- walk.c --- */
 

@@ -18,6 +18,8 @@ struct walker {
     const struct compute_ct_walk *walk;
     const Atoll__Lxc__V1__FilesSpec *spec;
     const struct compute_ct_exclude *excludes; /* of the backup */
+    uint64_t *excluded_counts;                 /* for each of its patterns */
+    uint64_t excluded_by_files;                /* .pxarexclude */
     size_t name_count;                         /* of all open folders */
     struct atl_key_table links;                /* inode -> index in link_paths */
     char **link_paths;
@@ -255,13 +257,19 @@ static enum atl_code walk_folder(struct walker *walker, struct folder *folder, c
     return code == ATL_OK ? walk_names(walker, folder, err) : code;
 }
 
-static bool is_excluded(const struct walker *walker, const struct folder *entry, bool is_folder)
+static bool is_excluded(struct walker *walker, const struct folder *entry, bool is_folder)
 {
     const char *path = entry->path;
     if (!walker->spec->pxar && (strcmp(path, ATL_TAR_CONFIG) == 0 || strcmp(path, ATL_TAR_FIREWALL) == 0))
         return true;
-    return compute_ct_is_excluded(walker->excludes, path, is_folder) ||
-           compute_ct_is_excluded(entry->excludes, path, is_folder);
+    size_t position = 0;
+    if (compute_ct_is_excluded(walker->excludes, path, is_folder, &position))
+        walker->excluded_counts[walker->spec->n_exclude - 1 - position]++;
+    else if (compute_ct_is_excluded(entry->excludes, path, is_folder, NULL))
+        walker->excluded_by_files++;
+    else
+        return false;
+    return true;
 }
 
 static enum atl_code walk_volume(struct walker *walker, struct folder *top, size_t volume,
@@ -299,6 +307,17 @@ static enum atl_code walk_child(struct walker *walker, const struct folder *pare
     return visit_entry(walker, parent->volume, path, name, &info, err);
 }
 
+/* A folder counts as one entry, because the walk does not enter it. */
+static void log_exclusions(const struct walker *walker)
+{
+    for (size_t i = 0; i < walker->spec->n_exclude; i++)
+        compute_ct_control_send("log files and folders left out by the pattern '%.200s': %" PRIu64,
+                                walker->spec->exclude[i], walker->excluded_counts[i]);
+    if (walker->excluded_by_files > 0)
+        compute_ct_control_send("log files and folders left out by .pxarexclude files: %" PRIu64,
+                                walker->excluded_by_files);
+}
+
 enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT struct walker *walker = atl_new0(struct walker);
@@ -308,7 +327,10 @@ enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct a
     for (size_t i = 0; i < walk->spec->n_exclude; i++)
         walker->excludes =
             compute_ct_exclude_add(walker->excludes, "", walk->spec->exclude[i], &walker->arena);
+    walker->excluded_counts = atl_arena_array(&walker->arena, uint64_t, walk->spec->n_exclude + 1);
     enum atl_code code = walk_volume(walker, &root, 0, err);
+    if (code == ATL_OK && !walk->is_draft)
+        log_exclusions(walker);
     atl_key_table_done(&walker->links);
     atl_arena_done(&walker->arena);
     atl_arena_done(&walker->entry_arena);
