@@ -355,13 +355,19 @@ static void a_backup_looks_each_chunk_of_its_base_up_once(void **state)
     struct backup_writer *writer = NULL;
     must(backup_writer_begin(&store, &ref, &options, &writer, &err));
     must(backup_writer_read_base(writer, "disk.didx", &bytes, &index, &err));
-    const struct atl_pbs_file file = {.name = "disk.didx", .size = 2, .csum = atl_pbs_index_csum(&index)};
+    ATL_CLEANUP(backup_checker_done) struct backup_checker checker = {.codec = atl_pbs_codec_new(NULL)};
+    atl_pbs_blob_encode(checker.codec, &(const uint8_t){2}, 1, false, NULL, &bytes);
+    must(backup_writer_put_chunk(writer, &checker, &digests[2], 1, &bytes, &err));
+    must(atl_pbs_index_append(&index, &digests[2], 1, &err));
+    atl_buf_reset(&bytes);
+    atl_pbs_index_encode(&index, &bytes);
+    const struct atl_pbs_file file = {.name = "disk.didx", .size = 3, .csum = atl_pbs_index_csum(&index)};
     atl_pbs_manifest_init(&manifest, &ref.snapshot);
     must(atl_pbs_manifest_add(&manifest, &file, &err));
     must(backup_writer_put_file(writer, file.name, &bytes, &index, &err));
     must(backup_writer_commit(writer, &manifest, &err));
     backup_writer_free(writer);
-    assert_int_equal(lookups, 2);
+    assert_int_equal(lookups, 3);
 }
 
 int main(void)
