@@ -14,6 +14,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "local/module.h"
 #include "move/module.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
@@ -28,7 +29,7 @@ static const struct compute_module *const all_modules[] = {
     &compute_disks_module,        &compute_move_module,      &compute_node_module,
     &compute_console_module,      &compute_schedule_module,  &compute_backup_module,
     &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
-    &compute_file_restore_module, &compute_replica_module,
+    &compute_file_restore_module, &compute_replica_module,   &compute_local_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 

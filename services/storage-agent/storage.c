@@ -112,6 +112,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     atl_tree_cache_on_batch(agent->tree_cache, on_cache_batch, agent);
     atl_tree_cache_on_change(agent->tree_cache, "storage.cfg", on_config_change, agent);
     storage_serve_snippets(agent);
+    storage_serve_path(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
     storage_serve_backups(agent);

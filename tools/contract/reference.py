@@ -57,7 +57,7 @@ def command_of(method: Any) -> str:
     if method.path is not None:
         return web.command_of(method)
     noun = web.kebab_case(method.service.full_name.split(".")[-1])
-    return f"{noun} {web.verb_of(method, noun)}"
+    return f"{web.NOUNS.get(noun, noun)} {web.verb_of(method, noun)}"
 
 
 def describe_method(method: Any, parts: Json) -> Json:

@@ -96,7 +96,8 @@ static enum atl_code start_program(struct compute_console_worker *worker, int *r
         worker->held_fd = open(name, O_RDWR | O_NOCTTY | O_CLOEXEC);
     if (worker->held_fd < 0 || ioctl(fd, TIOCSWINSZ, &size) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "cannot create a terminal: %s", strerror(errno));
-    const char *argv[32] = {"/bin/sh", "-c", "exec \"$@\" <>\"$0\" >&0 2>&0", name};
+    /* lxc-attach keeps the working folder if the container has it. */
+    const char *argv[32] = {"/bin/sh", "-c", "cd /root 2>/dev/null; exec \"$@\" <>\"$0\" >&0 2>&0", name};
     for (size_t i = 0; i < worker->work->n_argv && i + 5 < ATL_COUNT(argv); i++)
         argv[4 + i] = worker->work->argv[i];
     const struct atl_process_options options = {.argv = argv, .env = environment};

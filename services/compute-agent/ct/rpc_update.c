@@ -12,6 +12,7 @@
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "drivers/lxc_mounted.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "guest/hook.h"
@@ -175,6 +176,8 @@ static enum atl_code remove_lock(struct update_op *update_op)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the compute-agent is starting - try again");
     code = compute_guest_check_lock_stale(update_op->module->compute, &compute_ct_kind, update_op->in->vmid,
                                           err);
+    if (code == ATL_OK)
+        code = compute_ct_check_unmounted(&update_op->module->host, update_op->in->vmid, err);
     if (code != ATL_OK)
         return code;
     compute_ct_doc_set_lock(&update_op->doc, NULL);

@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "drivers/lxc_mounted.h"
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
@@ -142,7 +143,9 @@ enum atl_code compute_ct_start_files(const struct compute_ct_host *host, uint32_
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char *folder = compute_ct_folder(host, vmid, &arena);
-    enum atl_code code = create_run_folder(host, folder, err);
+    enum atl_code code = compute_ct_check_unmounted(host, vmid, err);
+    if (code == ATL_OK)
+        code = create_run_folder(host, folder, err);
     if (code == ATL_OK)
         code =
             write_new(atl_arena_format(&arena, "%s/config", folder), texts->config, texts->config_size, err);

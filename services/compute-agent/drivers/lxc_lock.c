@@ -7,7 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "drivers/lxc.h"
+#include "drivers/lxc_mounted.h"
+#include "io/fs.h"
 #include "io/wait.h"
 
 enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20 };
@@ -45,4 +46,30 @@ enum atl_code compute_ct_lock_shared(const struct compute_ct_host *host, uint32_
                                      struct atl_error *err)
 {
     return lock_file(host, vmid, LOCK_SH, NULL, NULL, ret_fd, err);
+}
+
+static char *mounted_path(const struct compute_ct_host *host, uint32_t vmid)
+{
+    return atl_format("%s/mounted-%" PRIu32, host->run_dir, vmid);
+}
+
+enum atl_code compute_ct_mark_mounted(const struct compute_ct_host *host, uint32_t vmid, bool is_mounted,
+                                      struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path = mounted_path(host, vmid);
+    if (is_mounted)
+        return atl_fs_write(path, "", 0, &(const struct atl_fs_write_options){.open_flags = O_CREAT}, err);
+    if (unlink(path) != 0 && errno != ENOENT)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", path, strerror(errno));
+    return ATL_OK;
+}
+
+enum atl_code compute_ct_check_unmounted(const struct compute_ct_host *host, uint32_t vmid,
+                                         struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path = mounted_path(host, vmid);
+    if (access(path, F_OK) != 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " is mounted; run 'pct unmount %" PRIu32 "' first",
+                    vmid, vmid);
 }

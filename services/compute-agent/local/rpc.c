@@ -1,0 +1,210 @@
+/* The methods of atoll.local.v1.Lxc and atoll.local.v1.Qemu. */
+#include "atoll/local/v1/local.msg.h"
+#include "ct/ct.h"
+#include "guest/guest.h"
+#include "local/module.h"
+#include "local/task.h"
+#include "vm/vm.h"
+
+/* Fails the request unless the guest is on this node. */
+static bool require_guest(struct compute_agent *compute, struct atl_request *request,
+                          const struct compute_guest_kind *kind, uint32_t vmid)
+{
+    struct atl_error error = {0};
+    if (compute_guest_require_file(compute, kind, vmid, &error) != NULL)
+        return true;
+    atl_request_fail(request, &error, NULL);
+    return false;
+}
+
+/* --- running containers --- */
+
+/* A program cannot run in a paused container, but its files can be copied. */
+static void reply_entrance(struct compute_agent *compute, struct atl_request *request, uint32_t vmid,
+                           bool runs_program)
+{
+    struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
+    struct atl_error error = {0};
+    if (!require_guest(compute, request, &compute_ct_kind, vmid))
+        return;
+    const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, vmid);
+    if (guest == NULL)
+        (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", vmid);
+    else if (module->driver != &compute_ct_real_driver)
+        (void)atl_fail(&error, ATL_E_STATE, NULL, "a simulated container has no processes and no files");
+    else if (runs_program && compute_ct_is_frozen(&module->host, vmid))
+        (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " is paused; resume it first", vmid);
+    if (guest == NULL || error.code != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    Atoll__Local__V1__Entrance reply = pb_local_entrance();
+    reply.lxc_path = module->host.run_dir;
+    reply.pid = (uint32_t)guest->run.init;
+    reply.started = guest->run.init_start;
+    atl_request_reply(request, &reply.base);
+}
+
+static void rpc_exec(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    reply_entrance(user, request, ((const Atoll__Local__V1__ExecRequest *)input)->vmid, true);
+}
+
+static void rpc_push(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    reply_entrance(user, request, ((const Atoll__Local__V1__PushRequest *)input)->vmid, false);
+}
+
+static void rpc_pull(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    reply_entrance(user, request, ((const Atoll__Local__V1__PullRequest *)input)->vmid, false);
+}
+
+/* --- tasks --- */
+
+static ProtobufCBinaryData pack_guest(struct compute_agent *compute, struct atl_request *request,
+                                      const struct compute_guest_kind *kind, uint32_t vmid)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const ProtobufCMessage *spec =
+        kind == &compute_ct_kind
+            ? &compute_ct_task_spec_new(compute_module_state(compute, &compute_ct_module), vmid, arena)->base
+            : &compute_vm_task_spec_new(compute_module_state(compute, &compute_vm_module), request, vmid,
+                                        arena)
+                   ->base;
+    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(spec));
+    return (ProtobufCBinaryData){.len = protobuf_c_message_pack(spec, bytes), .data = bytes};
+}
+
+static void start_task(struct compute_agent *compute, struct atl_request *request,
+                       const struct compute_guest_kind *kind, const char *type, uint32_t vmid,
+                       Atoll__Local__V1__Work work)
+{
+    if (!require_guest(compute, request, kind, vmid))
+        return;
+    ProtobufCBinaryData guest = pack_guest(compute, request, kind, vmid);
+    work.guest = &guest;
+    work.n_guest = 1;
+    compute_task_reply(compute, request, type, atl_arena_format(atl_request_arena(request), "%" PRIu32, vmid),
+                       &work.base);
+}
+
+static void start_mount_task(struct compute_agent *compute, struct atl_request *request,
+                             const ProtobufCMessage *input, const char *type)
+{
+    Atoll__Local__V1__MountRequest in = *(const Atoll__Local__V1__MountRequest *)input;
+    Atoll__Local__V1__Work work = pb_local_work();
+    work.mount = &in;
+    start_task(compute, request, &compute_ct_kind, type, in.vmid, work);
+}
+
+static void rpc_mount(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    start_mount_task(user, request, input, "vzmount");
+}
+
+static void rpc_unmount(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    start_mount_task(user, request, input, "vzumount");
+}
+
+static void rpc_df(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Local__V1__DfRequest *in = (const void *)input;
+    start_task(user, request, &compute_ct_kind, "vzdf", in->vmid, pb_local_work());
+}
+
+static void rpc_fsck(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Local__V1__FsckRequest in = *(const Atoll__Local__V1__FsckRequest *)input;
+    Atoll__Local__V1__Work work = pb_local_work();
+    work.fsck = &in;
+    start_task(user, request, &compute_ct_kind, "vzfsck", in.vmid, work);
+}
+
+static void rpc_fstrim(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Local__V1__FstrimRequest in = *(const Atoll__Local__V1__FstrimRequest *)input;
+    Atoll__Local__V1__Work work = pb_local_work();
+    work.fstrim = &in;
+    start_task(user, request, &compute_ct_kind, "vzfstrim", in.vmid, work);
+}
+
+static void rpc_showcmd(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Local__V1__ShowcmdRequest in = *(const Atoll__Local__V1__ShowcmdRequest *)input;
+    Atoll__Local__V1__Work work = pb_local_work();
+    work.showcmd = &in;
+    start_task(user, request, &compute_vm_kind, "qmshowcmd", in.vmid, work);
+}
+
+static void start_rescan(struct compute_agent *compute, struct atl_request *request,
+                         const ProtobufCMessage *input, const struct compute_guest_kind *kind,
+                         const struct compute_guest_info_table *infos)
+{
+    const char *type = kind == &compute_ct_kind ? "vzrescan" : "qmrescan";
+    Atoll__Local__V1__RescanRequest in = *(const Atoll__Local__V1__RescanRequest *)input;
+    Atoll__Local__V1__Work work = pb_local_work();
+    work.rescan = &in;
+    if (in.has_vmid) {
+        start_task(compute, request, kind, type, in.vmid, work);
+        return;
+    }
+    work.n_guest = compute_guest_info_count(infos);
+    work.guest = atl_arena_array(atl_request_arena(request), ProtobufCBinaryData, work.n_guest + 1);
+    for (size_t i = 0; i < work.n_guest; i++)
+        work.guest[i] = pack_guest(compute, request, kind, compute_guest_info_at(infos, i)->vmid);
+    compute_task_reply(compute, request, type, "", &work.base);
+}
+
+static void rpc_rescan_ct(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct compute_ct_module *module = compute_module_state(user, &compute_ct_module);
+    start_rescan(user, request, input, &compute_ct_kind, module->infos);
+}
+
+static void rpc_rescan_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct compute_vm_module *module = compute_module_state(user, &compute_vm_module);
+    start_rescan(user, request, input, &compute_vm_kind, module->infos);
+}
+
+/* --- module --- */
+
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    (void)err;
+    static const struct atl_handler of_containers[] = {
+        {"Exec", rpc_exec},   {"Push", rpc_push},       {"Pull", rpc_pull},
+        {"Mount", rpc_mount}, {"Unmount", rpc_unmount}, {"Df", rpc_df},
+        {"Fsck", rpc_fsck},   {"Fstrim", rpc_fstrim},   {"Rescan", rpc_rescan_ct}};
+    static const struct atl_handler of_vms[] = {{"Showcmd", rpc_showcmd}, {"Rescan", rpc_rescan_vm}};
+    atl_bus_serve(compute->bus, &atl_svc_local_v1_Lxc, of_containers, ATL_COUNT(of_containers), compute);
+    atl_bus_serve(compute->bus, &atl_svc_local_v1_Qemu, of_vms, ATL_COUNT(of_vms), compute);
+    *ret_self = compute;
+    return ATL_OK;
+}
+
+static void module_close(void *self)
+{
+    (void)self; /* holds nothing */
+}
+
+static const struct atl_task_type task_types[] = {
+    {"vzmount", compute_local_task_mount},
+    {"vzumount", compute_local_task_unmount},
+    {"vzdf", compute_local_task_df},
+    {"vzfsck", compute_local_task_fsck},
+    {"vzfstrim", compute_local_task_fstrim},
+    {"vzrescan", compute_local_task_rescan_ct},
+    {"qmrescan", compute_local_task_rescan_vm},
+    {"qmshowcmd", compute_local_task_showcmd},
+};
+
+const struct compute_module compute_local_module = {
+    .name = "local",
+    .open = module_open,
+    .close = module_close,
+    .tasks = task_types,
+    .task_count = ATL_COUNT(task_types),
+};

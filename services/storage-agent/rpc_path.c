@@ -1,0 +1,25 @@
+/* The method of atoll.local.v1.Storage: the path of a volume that need not exist. */
+#include "atoll/local/v1/local.msg.h"
+#include "storage.h"
+
+static void rpc_path(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Local__V1__PathRequest *in = (const void *)input;
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    if (storage_job_volume(job, NULL, in->volume, "volume") != ATL_OK) {
+        storage_job_fail(job);
+        return;
+    }
+    Atoll__Local__V1__PathReply *reply = pb_local_path_reply_new(&job->arena);
+    pb_local_path_reply_set_path(reply, job->driver->locate(job->storage, &job->volume, &job->arena).path);
+    job->output = &reply->base;
+    storage_job_end(job);
+}
+
+void storage_serve_path(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"Path", rpc_path}};
+    atl_bus_serve(agent->bus, &atl_svc_local_v1_Storage, handlers, ATL_COUNT(handlers), agent);
+}
