@@ -38,6 +38,7 @@ install(FILES ${ATL_PACKAGE}/atoll.bash DESTINATION share/bash-completion/comple
 install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/man/man1 FILES_MATCHING PATTERN "atoll*.1")
 install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/atoll/links FILES_MATCHING PATTERN "*.1" PATTERN "atoll*" EXCLUDE)
 install(PROGRAMS package/links DESTINATION libexec/atoll RENAME atoll-links)
+install(PROGRAMS node/lxc-path.sh DESTINATION libexec/atoll RENAME atoll-lxc-path)
 install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll)
 install(FILES package/node/lintian-overrides DESTINATION share/lintian/overrides RENAME atoll)
 

@@ -34,6 +34,12 @@ if [ "$NODE_ISOLATED" = 1 ]; then
     printf '127.0.0.1 localhost\n::1 localhost\n%s %s\n' "$NODE_ADDRESS" "$NODE_NAME" >"$NODE_PRIVATE/hosts"
     mount --bind "$NODE_PRIVATE/hostname" /etc/hostname
     mount --bind "$NODE_PRIVATE/hosts" /etc/hosts
+    # lxc-attach and the like find the containers of this node.
+    mkdir -p /etc/lxc
+    cp -aT /etc/lxc "$NODE_PRIVATE/lxc"
+    rm -f "$NODE_PRIVATE/lxc/lxc.conf"
+    echo "lxc.lxcpath = ${NODE_PRIVATE%/*}/lxc" >"$NODE_PRIVATE/lxc/lxc.conf"
+    mount --bind "$NODE_PRIVATE/lxc" /etc/lxc
     mount -t tmpfs -o mode=1777 tmpfs /dev/shm
     mkdir -p "$NODE_STATE/srv"
     mount --bind "$NODE_STATE/srv" /srv # the same storage path is a different folder on each node

@@ -235,7 +235,13 @@ class Node:
         os.chmod(self.pid_file, 0o600)
         if self.isolated:
             self.link_up(pid)
+        self.change_lxc_path("add", os.path.join(self.run_dir, "lxc"))
         return True
+
+    def change_lxc_path(self, *words: str) -> None:
+        """Only the machine's main node changes the default folder of liblxc. inside.sh serves an isolated one."""
+        if not self.isolated and self.run_dir == "/run/atoll":
+            subprocess.run([os.path.join(layout.TOP, "deploy", "node", "lxc-path.sh"), *words], check=True)
 
     def first_process(self, child):
         """Returns the first process: the child of unshare with a pid namespace, otherwise unshare itself."""
@@ -306,6 +312,7 @@ class Node:
         if pid is not None:
             self.stop_processes(pid)
         cleanup.restore(self, saved)
+        self.change_lxc_path("remove")
         shutil.rmtree(self.run_dir, ignore_errors=True)
         return True
 

@@ -152,7 +152,8 @@ def guests(libexec):
     services = service_units()
     return "\n".join(["[Unit]", "Description=Atoll: orderly shutdown of guests",
                       f"After={services} atoll-etcd.service atoll-corosync.service libvirtd.service libvirt-guests.service "
-                      "virt-guest-shutdown.target network-online.target remote-fs.target", "", "[Service]", "Type=oneshot",
+                      "lxc.service virt-guest-shutdown.target network-online.target remote-fs.target", "", "[Service]",
+                      "Type=oneshot",
                       "RemainAfterExit=yes", f"ExecStop=-{libexec}/atoll-guests-down", "TimeoutStopSec=600s", "",
                       "[Install]", "WantedBy=multi-user.target", ""])
 

@@ -55,6 +55,23 @@ class Scripts(unittest.TestCase):
         hanging.chmod(0o755)
         self.assertIn("took more than 1 s", self.shell("mkdir -p /run/systemd/system; limit=1; invoke start atoll.target"))
 
+    def test_the_links_take_only_free_names_and_leave_nothing(self) -> None:
+        self.shell("mkdir -p usr/bin usr/sbin usr/share/atoll/links etc/alternatives var/lib/dpkg/alternatives var/log\n"
+                   "touch usr/sbin/pct; cd usr/share/atoll/links; touch qm qm.1 pct pct.1; mkdir -p ../../man/man1")
+        show = "find usr/bin usr/sbin var/lib/vz ! -type d 2>/dev/null | sort"
+        self.assertEqual(self.shell(f'export DPKG_ROOT=$PWD; "$0/links" add; "$0/links" add; {show}').split(),
+                         ["usr/bin/qm", "usr/sbin/pct", "usr/sbin/qm", "var/lib/vz"])
+        self.assertEqual(os.readlink(self.folder / "etc/alternatives/qm.sbin"), "/usr/share/atoll/links/qm")
+        self.assertEqual(self.shell(f'DPKG_ROOT=$PWD "$0/links" remove; {show}'), "usr/sbin/pct")
+
+    def test_the_default_folder_of_lxc_changes_only_on_a_host_without_containers(self) -> None:
+        run = 'DPKG_ROOT=$PWD "$0/../node/lxc-path.sh"'
+        settings = self.folder / "etc/lxc/lxc.conf"
+        self.shell(f"mkdir -p etc/lxc; printf 'a = b' >etc/lxc/lxc.conf; {run} add /run/x; {run} add /run/x")
+        self.assertRegex(settings.read_text(), r"^a = b\n#.*\nlxc.lxcpath = /run/x\n$")
+        self.assertIn("-P /run/x", self.shell(f"{run} remove; mkdir -p var/lib/lxc/c; touch var/lib/lxc/c/config; {run} add /run/x"))
+        self.assertEqual(settings.read_text(), "a = b\n")
+
     def test_the_node_keeps_its_first_name(self) -> None:
         self.assertIn("keeps its name 'host'", self.shell("name keep; hostname other; name keep"))
         self.assertEqual(self.shell("hostname other; name"), "host")
