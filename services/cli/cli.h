@@ -122,6 +122,11 @@ ATL_MUST_CHECK enum atl_code cli_task_wait(const struct cli_transport *transport
 ATL_MUST_CHECK enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid,
                                              struct atl_error *err);
 
+/* Like cli_task_follow(), but gives each line to fn. */
+typedef void cli_line_fn(const char *line, void *user);
+ATL_MUST_CHECK enum atl_code cli_task_read(const struct cli_transport *transport, const char *upid,
+                                           cli_line_fn *fn, void *user, struct atl_error *err);
+
 /* A local file to upload. The parameter `filename` is its path; its base name becomes the volume name. */
 struct cli_file {
     const char *path; /* path and name are borrowed from the parameters */
@@ -145,16 +150,55 @@ const char *cli_json_text(const char *json, const char *key, struct atl_arena *a
 
 /*
  * `qm importdisk`: creates a disk from an image and adds it to the guest as unusedN, or as the drive given
- * with --target-disk. args comes from cli_aliases_translate().
+ * with --target-disk. cli_link_finish() has added the parameter.
  */
 ATL_MUST_CHECK enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport *transport,
                                              struct atl_arena *arena, struct atl_error *err);
+/* `qm importovf`: adds the settings and disks of the OVF file to the parameters. */
+ATL_MUST_CHECK enum atl_code cli_import_ovf(struct cli_args *args, struct atl_arena *arena,
+                                            struct atl_error *err);
 
-/* `qm guest exec`: runs a program in a VM, waits as args->exec says, and prints the result. */
+/* `qm guest exec`: runs a program in a VM, waits as the options say, and prints the result. */
 ATL_MUST_CHECK enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *transport,
                                           struct atl_arena *arena, struct atl_errors *errors,
                                           struct atl_error *err);
-extern const char cli_exec_help[];
+
+/* `qm wait`, and `qm monitor` with its commands on standard input. */
+ATL_MUST_CHECK enum atl_code cli_vm_wait(struct cli_args *args, const struct cli_transport *transport,
+                                         struct atl_arena *arena, struct atl_errors *errors,
+                                         struct atl_error *err);
+ATL_MUST_CHECK enum atl_code cli_vm_monitor(struct cli_args *args, const struct cli_transport *transport,
+                                            struct atl_arena *arena, struct atl_errors *errors,
+                                            struct atl_error *err);
+
+/* The commands of proto/atoll/local/v1, which only root on the node can run. */
+bool cli_root_handles(const struct cli_args *args);
+ATL_MUST_CHECK enum atl_code cli_root_run(struct cli_args *args, const struct cli_transport *transport,
+                                          struct atl_arena *arena, struct atl_errors *errors,
+                                          struct atl_error *err);
+/*
+ * Returns the bus transport, which the caller closes. With ATOLL_HOST, that host must list this machine with
+ * the same certificate: otherwise an id would name a guest of another cluster. Errors: ATL_E_INVALID.
+ */
+ATL_MUST_CHECK enum atl_code cli_root_open(const struct cli_args *args, const struct cli_transport *transport,
+                                           struct cli_transport *ret_local, struct atl_error *err);
+/* For `pvesm path` of a volume that does not exist. Returns false if this node cannot answer. */
+bool cli_root_find_path(const struct cli_args *args, const struct cli_transport *transport,
+                        struct atl_buf *ret_json);
+
+/* entrance: the JSON answer of Exec, Push or Pull. Returns the folder /proc/PID of init, or -1 after an
+ * error. */
+int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err);
+/* Replaces this process by the program in the container. Returns only after a failure. */
+ATL_MUST_CHECK enum atl_code cli_container_exec(const struct cli_args *args, const char *entrance,
+                                                struct atl_arena *arena, struct atl_error *err);
+/* The same for root's shell. Returns ATL_OK if the container does not run on this machine. */
+ATL_MUST_CHECK enum atl_code cli_container_run_shell(const struct cli_args *args,
+                                                     const struct cli_transport *local,
+                                                     struct atl_arena *arena, struct atl_error *err);
+/* `atoll ct push` and `atoll ct pull`. */
+ATL_MUST_CHECK enum atl_code cli_container_copy(const struct cli_args *args, const char *entrance,
+                                                struct atl_arena *arena, struct atl_error *err);
 
 /*
  * Prepares a backup to standard output, or a restore from standard input or a relative path, and adjusts the
@@ -173,8 +217,10 @@ int cli_complete_and_print(const struct cli_commands *commands, int argc, const 
                            struct atl_arena *arena);
 
 /* Connects, runs the parsed command and prints the result. Returns the exit code. */
-int cli_run(struct cli_args *args, const struct cli_commands *commands, enum cli_form form,
-            struct atl_arena *arena);
+int cli_run(struct cli_args *args, const struct cli_commands *commands, struct atl_arena *arena);
+/* Prints the JSON data of an answer in the format that the options select. */
+ATL_MUST_CHECK enum atl_code cli_print_answer(const struct cli_args *args, const char *json,
+                                              struct atl_error *err);
 /* Prints an error, its invalid parameters and a hint to standard error. Returns the exit code. */
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors);
 

@@ -144,23 +144,19 @@ static enum atl_code run_raw(struct terminal *terminal, struct atl_error *err)
     return code;
 }
 
-enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport *transport,
-                              struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
+/* method: opens the session. */
+static enum atl_code run_session(struct cli_args *args, const struct cli_transport *transport,
+                                 const struct atl_rpc *method, struct atl_arena *arena,
+                                 struct atl_errors *errors, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     const struct atl_rpc *rpc = args->command->rpc;
-    bool enters = strcmp(args->command->verb, "enter") == 0;
-    struct terminal terminal = {.is_shell = strcmp(args->command->verb, "console") != 0};
-    if (enters && args->host != NULL) {
-        cli_warn("with --host, the container's setting cmode decides whether you get a shell or a login");
-        terminal.is_shell = false;
-    }
+    struct terminal terminal = {.is_shell = method == &atl_rpc_console_v1_Consoles_Enter ||
+                                            strcmp(args->command->verb, "shell") == 0};
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for SIGPIPE */
     enum atl_code code = cli_node_add(args, transport, arena, err);
     if (code == ATL_OK)
-        code = transport->call(transport->self,
-                               enters && args->host == NULL ? &atl_rpc_console_v1_Consoles_Enter : rpc,
-                               args->params, args->count, &json, errors, err);
+        code = transport->call(transport->self, method, args->params, args->count, &json, errors, err);
     if (code != ATL_OK)
         return code;
     const struct cli_session session = {.rpc = rpc,
@@ -181,4 +177,23 @@ enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport 
     const char *upid = cli_json_text(json.data, "upid", arena);
     /* If the other side has ended the session, only its task knows whether it failed. */
     return code == ATL_OK && !terminal.has_ended && upid != NULL ? cli_task_wait(transport, upid, err) : code;
+}
+
+enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport *transport,
+                              struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
+{
+    struct cli_transport local = {0};
+    const bool enters = strcmp(args->command->verb, "enter") == 0;
+    if (!enters || cli_root_open(args, transport, &local, NULL) != ATL_OK) {
+        if (enters)
+            cli_warn("with --host, the container's setting cmode decides whether you get a shell or a login");
+        return run_session(args, transport, args->command->rpc, arena, errors, err);
+    }
+    atl_assert(local.call != NULL);
+    /* A terminal would echo a script, mix the two outputs and lose the exit code. */
+    enum atl_code code = isatty(STDIN_FILENO) ? ATL_OK : cli_container_run_shell(args, &local, arena, err);
+    if (code == ATL_OK)
+        code = run_session(args, &local, &atl_rpc_console_v1_Consoles_Enter, arena, errors, err);
+    local.close(local.self);
+    return code;
 }

@@ -1,20 +1,14 @@
 /* `qm guest exec`: starts a program through the guest agent and waits for its result. */
 #include <json-c/json.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
+#include "core/cli_link.h"
 #include "io/loop.h"
 #include "io/wait.h"
 
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
-
-const char cli_exec_help[] =
-    "\nqm guest exec VMID [OPTION...] -- PROGRAM [ARGUMENT...] also has these options:\n"
-    "  --synchronous 0    Print the pid at once, and do not wait for the result.\n"
-    "  --timeout SECONDS  Then print only the pid. Default: 30; 0: no limit.\n"
-    "  --pass-stdin 1     Send standard input to the program.\n";
 
 static enum atl_code add_input(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {
@@ -24,18 +18,7 @@ static enum atl_code add_input(struct cli_args *args, struct atl_arena *arena, s
         return code;
     if (strlen(input.data) != input.length)
         return atl_fail(err, ATL_E_INVALID, "pass-stdin", "--pass-stdin passes only text");
-    if (args->count == CLI_PARAMS_MAX)
-        return atl_fail(err, ATL_E_INVALID, NULL, "too many arguments");
-    args->params[args->count++] = (struct atl_param){"input-data", atl_arena_strdup(arena, input.data)};
-    return ATL_OK;
-}
-
-static const char *value_of(const struct cli_args *args, const char *name)
-{
-    for (size_t i = 0; i < args->count; i++)
-        if (strcmp(args->params[i].name, name) == 0)
-            return args->params[i].value;
-    return "";
+    return cli_args_add(args, "input-data", atl_arena_strdup(arena, input.data), err);
 }
 
 /* Leaves *ret_result NULL if the program still runs after the timeout. */
@@ -43,9 +26,9 @@ static enum atl_code wait_for_result(const struct cli_args *args, const struct c
                                      const char *pid, json_object **ret_result, struct atl_error *err)
 {
     const struct atl_param params[] = {
-        {"node", value_of(args, "node")}, {"vmid", value_of(args, "vmid")}, {"pid", pid}};
+        {"node", cli_args_value(args, "node")}, {"vmid", cli_args_value(args, "vmid")}, {"pid", pid}};
     struct atl_wait wait = atl_wait_begin(
-        args->exec.timeout_s > 0 ? args->exec.timeout_s * ATL_SECOND : ATL_NO_TIMEOUT, PAUSE_MIN_MS * ATL_MS);
+        args->link.timeout_s > 0 ? args->link.timeout_s * ATL_SECOND : ATL_NO_TIMEOUT, PAUSE_MIN_MS * ATL_MS);
     for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         struct atl_errors errors = {0};
@@ -69,16 +52,15 @@ static enum atl_code wait_for_result(const struct cli_args *args, const struct c
     }
 }
 
-/* The pid comes last, so that no comma follows it on its line. */
-static enum atl_code print_result(const struct cli_args *args, json_object *result, const char *pid,
+static enum atl_code print_result(struct cli_args *args, json_object *result, const char *pid,
                                   struct atl_error *err)
 {
-    const int style = args->output == CLI_OUTPUT_JSON ? JSON_C_TO_STRING_PLAIN
-                                                      : JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_SPACED;
     (void)json_object_object_add(result, "pid", json_tokener_parse(pid));
-    return puts(json_object_to_json_string_ext(result, style | JSON_C_TO_STRING_NOSLASHESCAPE)) != EOF
-               ? ATL_OK
-               : atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
+    args->link.form = CLI_FORM_JSON;
+    if (args->output == CLI_OUTPUT_TABLE)
+        args->output = CLI_OUTPUT_AUTO;
+    return cli_print_answer(args, json_object_to_json_string_ext(result, JSON_C_TO_STRING_NOSLASHESCAPE),
+                            err);
 }
 
 enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *transport,
@@ -87,7 +69,7 @@ enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *tr
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     json_object *result = NULL;
     enum atl_code code = cli_params_read(args, arena, err);
-    if (code == ATL_OK && args->exec.passes_stdin)
+    if (code == ATL_OK && cli_link_flag(args, "pass-stdin", false))
         code = add_input(args, arena, err);
     if (code == ATL_OK)
         code = cli_node_add(args, transport, arena, err);
@@ -99,7 +81,7 @@ enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *tr
     const char *pid = cli_json_text(json.data, "pid", arena);
     if (pid == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the answer has no pid");
-    if (args->exec.waits)
+    if (cli_link_flag(args, "synchronous", true))
         code = wait_for_result(args, transport, pid, &result, err);
     if (result == NULL)
         result = json_object_new_object();

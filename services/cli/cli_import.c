@@ -7,7 +7,7 @@
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
-#include "core/cli_aliases.h"
+#include "core/cli_link.h"
 
 static const char from[] = "import-from=";
 
@@ -95,6 +95,27 @@ static enum atl_code detach_disk(const struct import *import, struct atl_error *
     return code;
 }
 
+/* The temporary drive means nothing to the user. */
+static void print_line(const char *line, void *user)
+{
+    const char *drive = ((const struct import *)user)->drive->name;
+    const size_t length = strlen(drive);
+    const bool names_drive = strncmp(line, drive, length) == 0 && strncmp(line + length, ": ", 2) == 0;
+    (void)puts(names_drive ? line + length + 2 : line);
+}
+
+static enum atl_code report_attached(const struct import *import, struct atl_error *err)
+{
+    json_object *config = NULL;
+    enum atl_code code = read_config(import, &config, err);
+    const char *drive = json_object_get_string(json_object_object_get(config, import->drive->name));
+    if (drive != NULL)
+        (void)printf("%s: successfully imported disk '%.*s'\n", import->drive->name, (int)strcspn(drive, ","),
+                     drive);
+    (void)json_object_put(config);
+    return code;
+}
+
 enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport *transport,
                               struct atl_arena *arena, struct atl_error *err)
 {
@@ -110,7 +131,7 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
                             .vmid = param_of(args, "vmid")->value,
                             .drive = param_of(args, NULL)};
     atl_assert(import.drive != NULL);
-    bool is_temporary = strcmp(import.drive->name, CLI_IMPORT_DISK) == 0;
+    bool is_temporary = cli_link_value(args, "target-disk") == NULL;
     code = resolve_source_path(&import, err);
     if (code == ATL_OK && is_temporary)
         code = read_config(&import, &config, err);
@@ -129,6 +150,8 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
             "--content import --filename FILE', then run 'qm importdisk %s STORAGE:import/NAME TARGET'",
             import.node, import.vmid);
     if (code == ATL_OK)
-        code = cli_task_follow(transport, cli_upid_of(arena, json.data), err);
-    return code == ATL_OK && is_temporary ? detach_disk(&import, err) : code;
+        code = cli_task_read(transport, cli_upid_of(arena, json.data), print_line, &import, err);
+    if (code != ATL_OK)
+        return code;
+    return is_temporary ? detach_disk(&import, err) : report_attached(&import, err);
 }

@@ -73,6 +73,7 @@ int cli_complete_and_print(const struct cli_commands *commands, int argc, const 
         if (cli_aliases_translate(argc, argv, arena, &aliases, &error) != ATL_OK)
             return 0;
         args->is_link = aliases.is_link;
+        args->link = (struct cli_link){.form = aliases.form, .names = aliases.names};
         cli_complete(commands, aliases.argc, aliases.argv, arena, args, &text, &live);
     }
     bool written = fputs(text.data != NULL ? text.data : "", stdout) != EOF && fflush(stdout) == 0;

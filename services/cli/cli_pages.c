@@ -25,7 +25,7 @@ static const char completion_script[] =
     "    COMPREPLY=(\"${COMPREPLY[@]#\"$kept\"}\")\n"
     "}\n"
     "complete -o default -F _atoll atoll\n"
-    "for _atoll_link in qm pct pvesh pvesm pveum pvecm pvesr ha-manager vzdump qmrestore; do\n"
+    "for _atoll_link in qm pct pvesh pvesm pveum pvecm pvesr ha-manager vzdump qmrestore pveversion; do\n"
     "    [[ $(readlink -f \"$(type -P $_atoll_link)\") == */atoll ]] && complete -o default -F _atoll "
     "$_atoll_link\n"
     "done\n"

@@ -1,11 +1,13 @@
 /* Runs a parsed command and prints its answer or error. */
 #include "cli.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "core/cli_children.h"
+#include "core/cli_link.h"
 
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors)
 {
@@ -39,31 +41,11 @@ static bool wants_table(const struct cli_args *args)
     return args->output == CLI_OUTPUT_TABLE || (args->output == CLI_OUTPUT_AUTO && isatty(STDOUT_FILENO));
 }
 
-static void print_json(enum cli_output output, const char *json, struct atl_buf *text)
+enum atl_code cli_print_answer(const struct cli_args *args, const char *json, struct atl_error *err)
 {
-    json_object *answer = output == CLI_OUTPUT_JSON_PRETTY ? json_tokener_parse(json) : NULL;
-    atl_buf_text(text, answer != NULL ? json_object_to_json_string_ext(
-                                            answer, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE)
-                                      : json);
-    atl_buf_char(text, '\n');
-    (void)json_object_put(answer);
-}
-
-/* A link such as qm prints the format of the original tool, in a pipe too. */
-static enum atl_code print_answer(const struct cli_args *args, enum cli_form form, const char *json,
-                                  struct atl_error *err)
-{
-    if (cli_is_download(args->command->rpc))
-        return ATL_OK;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct cli_table_options options = {.width = terminal_width(), .zone_offset = zone_offset};
-    enum atl_code code = ATL_OK;
-    if (args->output == CLI_OUTPUT_AUTO && form != CLI_FORM_NONE)
-        code = cli_form_print(form, json, options.width, &text, err);
-    else if (wants_table(args) || (args->output == CLI_OUTPUT_AUTO && args->is_link))
-        code = cli_table(json, args->command->rpc->output, &options, &text, err);
-    else
-        print_json(args->output, json, &text);
+    enum atl_code code = cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err);
     if (code == ATL_OK && text.data != NULL && fputs(text.data, stdout) == EOF)
         code = atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
     return code;
@@ -76,7 +58,8 @@ static void print_confirmation(const struct cli_args *args, const struct cli_tra
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct atl_words *words = args->command->rpc->words;
-    if (!wants_table(args) || cli_is_download(args->command->rpc))
+    if (!wants_table(args) || cli_is_download(args->command->rpc) || cli_link_flag(args, "quiet", false) ||
+        cli_link_flag(args, "noheader", false))
         return;
     cli_confirm_done(args, json, &text);
     if (words != NULL && words->pending != NULL && args->command->shortcut == NULL) {
@@ -113,38 +96,75 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
     if (code == ATL_OK)
         code = transport->call(transport->self, args->command->rpc, args->params, args->count, ret_json,
                                errors, err);
+    if (code == ATL_E_ABSENT && args->link.form == CLI_FORM_PATH &&
+        cli_root_find_path(args, transport, ret_json))
+        return ATL_OK;
     return code;
 }
 
 static int run_method(struct cli_args *args, const struct cli_transport *transport,
-                      const struct cli_commands *commands, enum cli_form form, struct atl_arena *arena)
+                      const struct cli_commands *commands, struct atl_arena *arena)
 {
     struct atl_error err = {0};
     struct atl_errors errors = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     enum atl_code code = call_command(args, transport, arena, &json, &errors, &err);
-    if (code == ATL_OK && form == CLI_FORM_PVECM_NODES && args->output == CLI_OUTPUT_AUTO)
+    if (code == ATL_OK && args->link.form == CLI_FORM_PVECM_NODES && args->output == CLI_OUTPUT_AUTO)
         cli_mark_offline(transport, &json);
     char *upid =
         code == ATL_OK && (args->command->rpc->flags & ATL_R_TASK) ? cli_upid_of(arena, json.data) : NULL;
     bool follow = upid != NULL && !args->no_follow;
     if (follow)
         code = cli_task_follow(transport, upid, &err);
-    else if (code == ATL_OK)
-        code = print_answer(args, form, json.data, &err);
+    else if (code == ATL_OK && !cli_is_download(args->command->rpc))
+        code = cli_print_answer(args, json.data, &err);
     code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
         print_confirmation(args, transport, commands, json.data);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);
 }
 
+static enum atl_code list_children(struct cli_args *args, const struct cli_transport *transport,
+                                   const struct cli_commands *commands, struct atl_arena *arena,
+                                   struct atl_errors *errors, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf rows = {0};
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    const char *path = args->link.path != NULL ? args->link.path : "";
+    enum atl_code code = ATL_OK;
+    if (args->command != NULL && cli_children_need_rows(commands, path))
+        code = call_command(args, transport, arena, &rows, errors, err);
+    if (code == ATL_OK)
+        code = cli_children_list(commands, path, rows.data, &json, err);
+    return code == ATL_OK ? cli_print_answer(args, json.data, err) : code;
+}
+
+static int run_ovf_import(struct cli_args *args, const struct cli_transport *transport,
+                          const struct cli_commands *commands, struct atl_arena *arena)
+{
+    struct atl_error err = {0};
+    const size_t given = args->count;
+    if (cli_import_ovf(args, arena, &err) != ATL_OK)
+        return cli_report_error(&err, &(const struct atl_errors){0});
+    if (!cli_link_flag(args, "dryrun", false))
+        return run_method(args, transport, commands, arena);
+    for (size_t i = given; i < args->count; i++)
+        (void)printf("%s: %s\n", args->params[i].name, args->params[i].value);
+    return 0;
+}
+
 static int run_command(struct cli_args *args, const struct cli_transport *transport,
-                       const struct cli_commands *commands, enum cli_form form, struct atl_arena *arena)
+                       const struct cli_commands *commands, struct atl_arena *arena)
 {
     struct atl_error err = {0};
     struct atl_errors errors = {0};
+    const enum cli_form form = args->link.form;
     enum atl_code code = ATL_OK;
-    if (cli_store_handles(args))
+    if (form == CLI_FORM_CHILDREN)
+        code = list_children(args, transport, commands, arena, &errors, &err);
+    else if (cli_root_handles(args))
+        code = cli_root_run(args, transport, arena, &errors, &err);
+    else if (cli_store_handles(args))
         code = cli_store_run(args, arena, &errors, &err);
     else if (cli_console_handles(args))
         code = cli_console_run(args, transport, arena, &errors, &err);
@@ -152,13 +172,18 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         code = cli_exec_run(args, transport, arena, &errors, &err);
     else if (form == CLI_FORM_IMPORT)
         code = cli_import_disk(args, transport, arena, &err);
+    else if (form == CLI_FORM_WAIT)
+        code = cli_vm_wait(args, transport, arena, &errors, &err);
+    else if (form == CLI_FORM_MONITOR && cli_args_value(args, "command") == NULL)
+        code = cli_vm_monitor(args, transport, arena, &errors, &err);
+    else if (form == CLI_FORM_OVF)
+        return run_ovf_import(args, transport, commands, arena);
     else
-        return run_method(args, transport, commands, form, arena);
+        return run_method(args, transport, commands, arena);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);
 }
 
-int cli_run(struct cli_args *args, const struct cli_commands *commands, enum cli_form form,
-            struct atl_arena *arena)
+int cli_run(struct cli_args *args, const struct cli_commands *commands, struct atl_arena *arena)
 {
     struct atl_error err = {0};
     struct atl_errors errors = {0};
@@ -167,8 +192,8 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, enum cli
     if (code != ATL_OK)
         return cli_report_error(&err, &errors);
     int exit_code = 0;
-    if (!cli_events_handles(args))
-        exit_code = run_command(args, &transport, commands, form, arena);
+    if (args->command == NULL || !cli_events_handles(args)) /* only `pvesh ls` may have no command */
+        exit_code = run_command(args, &transport, commands, arena);
     else if (cli_events_follow(args, &transport, &errors, &err) != ATL_OK)
         exit_code = cli_report_error(&err, &errors);
     transport.close(transport.self);

@@ -14,8 +14,10 @@
 
 enum atl_code cli_open(struct cli_args *args, struct cli_transport *ret_transport, struct atl_error *err)
 {
-    if (args->host == NULL)
+    if (args->host == NULL) {
         args->host = getenv("ATOLL_HOST");
+        args->host_is_inherited = true;
+    }
     if (args->run_dir == NULL)
         args->run_dir = getenv("ATOLL_RUN_DIR") != NULL ? getenv("ATOLL_RUN_DIR") : "/run/atoll";
     if (args->state_dir == NULL)
@@ -38,26 +40,32 @@ const char *cli_json_text(const char *json, const char *key, struct atl_arena *a
 
 /* --- tasks --- */
 
-static void print_log(json_object *lines, uint64_t *next)
+struct log {
+    cli_line_fn *fn; /* NULL: the log is not read */
+    void *user;
+    uint64_t next;
+};
+
+static void print_log(json_object *lines, struct log *log)
 {
     size_t count = json_object_is_type(lines, json_type_array) ? json_object_array_length(lines) : 0;
     for (size_t i = 0; i < count; i++) {
         json_object *line = json_object_array_get_idx(lines, i);
         uint64_t number = (uint64_t)json_object_get_int64(json_object_object_get(line, "n"));
         const char *text = json_object_get_string(json_object_object_get(line, "t"));
-        if (number <= *next || text == NULL)
+        if (number <= log->next || text == NULL)
             continue;
-        (void)printf("%s\n", text);
-        *next = number;
+        log->fn(text, log->user);
+        log->next = number;
     }
     (void)fflush(stdout);
 }
 
 static enum atl_code read_log(const struct cli_transport *transport, const char *node, const char *upid,
-                              uint64_t *next, struct atl_error *err)
+                              struct log *log, struct atl_error *err)
 {
     char start[24];
-    (void)snprintf(start, sizeof start, "%" PRIu64, *next);
+    (void)snprintf(start, sizeof start, "%" PRIu64, log->next);
     const struct atl_param params[] = {{"node", node}, {"upid", upid}, {"start", start}, {"limit", "1000"}};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
@@ -66,7 +74,7 @@ static enum atl_code read_log(const struct cli_transport *transport, const char 
     if (code != ATL_OK)
         return code;
     json_object *lines = json_tokener_parse(json.data);
-    print_log(lines, next);
+    print_log(lines, log);
     (void)json_object_put(lines);
     return ATL_OK;
 }
@@ -79,23 +87,21 @@ char *cli_upid_of(struct atl_arena *arena, const char *json)
     return atl_arena_strndup(arena, json + 1, length - 2);
 }
 
-static enum atl_code wait_for_task(const struct cli_transport *transport, const char *upid, bool prints_log,
+static enum atl_code wait_for_task(const struct cli_transport *transport, const char *upid, struct log log,
                                    struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *node = strncmp(upid, "UPID:", 5) == 0 ? upid + 5 : upid;
     node = atl_arena_strndup(&arena, node, strcspn(node, ":"));
     const struct atl_param params[] = {{"node", node}, {"upid", upid}};
-    uint64_t next = 0;
     const atl_ns began = atl_clock_monotonic();
     for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         struct atl_errors errors = {0};
         enum atl_code code = transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetStatus, params,
                                              ATL_COUNT(params), &json, &errors, err);
-        if (code == ATL_OK && prints_log)
-            code =
-                read_log(transport, node, upid, &next, err); /* after the status, so that no line is missed */
+        if (code == ATL_OK && log.fn != NULL) /* after the status, so that no line is missed */
+            code = read_log(transport, node, upid, &log, err);
         if (code != ATL_OK)
             return code;
         const char *status = cli_json_text(json.data, "status", &arena);
@@ -123,19 +129,31 @@ static void on_interrupt(int number)
     (void)raise(number);
 }
 
-enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid, struct atl_error *err)
+enum atl_code cli_task_read(const struct cli_transport *transport, const char *upid, cli_line_fn *fn,
+                            void *user, struct atl_error *err)
 {
     (void)sigaction(SIGINT, NULL, &interrupt_before);
     if (interrupt_before.sa_handler == SIG_DFL)
         (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = on_interrupt}, NULL);
-    enum atl_code code = wait_for_task(transport, upid, true, err);
+    enum atl_code code = wait_for_task(transport, upid, (struct log){.fn = fn, .user = user}, err);
     (void)sigaction(SIGINT, &interrupt_before, NULL);
     return code;
 }
 
+static void print_line(const char *line, void *user)
+{
+    (void)user;
+    (void)puts(line);
+}
+
+enum atl_code cli_task_follow(const struct cli_transport *transport, const char *upid, struct atl_error *err)
+{
+    return cli_task_read(transport, upid, print_line, NULL, err);
+}
+
 enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid, struct atl_error *err)
 {
-    return wait_for_task(transport, upid, false, err);
+    return wait_for_task(transport, upid, (struct log){0}, err);
 }
 
 void cli_warn(const char *text)

@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "core/cli_aliases.h"
+#include "core/cli_link.h"
 
 /* Links accept secrets as arguments. Wipes them from the process list. */
 static void hide_secrets(struct cli_args *args, int argc, char **argv, struct atl_arena *arena)
@@ -48,17 +49,17 @@ int main(int argc, char **argv)
         return fputs(text.data, stdout) == EOF;
     }
     args->is_link = aliases.is_link;
+    args->link = (struct cli_link){.form = aliases.form, .names = aliases.names};
     if (cli_args_parse(&commands, aliases.argc, aliases.argv, &arena, args, &err) != ATL_OK)
         return cli_report_error(&err, &none);
-    args->exec = aliases.exec;
     hide_secrets(args, argc, argv, &arena);
     if (args->version)
         return puts("atoll " ATL_VERSION) == EOF;
-    if (args->help || args->command == NULL) {
+    if (args->help && args->is_link)
+        cli_link_help(&commands, args, aliases.usage, &text);
+    else if (args->help || args->noun == NULL)
         cli_help(&commands, args->noun, args->command, &text);
-        if (aliases.form == CLI_FORM_EXEC)
-            atl_buf_text(&text, cli_exec_help);
-        return fputs(text.data, stdout) == EOF;
-    }
-    return cli_run(args, &commands, aliases.form, &arena);
+    else
+        return cli_run(args, &commands, &arena);
+    return fputs(text.data, stdout) == EOF;
 }

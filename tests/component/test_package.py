@@ -15,7 +15,7 @@ from support.deploy import layout
 from support.paths import BUILD
 from support.skips import require_root
 
-LINKS = ("qm", "pct", "pvesh", "pvesm", "pveum", "pvecm", "pvesr", "ha-manager", "vzdump", "qmrestore")
+LINKS = ("qm", "pct", "pvesh", "pvesm", "pveum", "pvecm", "pvesr", "ha-manager", "vzdump", "qmrestore", "pveversion")
 
 
 def file_modes(base):

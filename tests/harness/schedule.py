@@ -71,6 +71,7 @@ LONG = {
     "component.pam": LongTest(10, (CONFIG + "identity/",)),
     "component.quickstart": LongTest(60, ("deploy/",)),
     "component.sdn_network": LongTest(30, (SDN,)),
+    "component.shell_scripts": LongTest(90, ("services/cli/", COMPUTE + "local/", COMPUTE + "core/local/")),
     "component.storage_node": LongTest(20, (STORAGE,)),
     "component.tasks": LongTest(40, ("common/task/", COMPUTE + "node/")),
     "component.vm": LongTest(110, VM),

@@ -2,13 +2,13 @@
 #include "core/cli_aliases.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
-enum { WORDS_MAX = 12, EXEC_TIMEOUT_S = 30 };
+#include "core/cli_link.h"
 
-#define EXEC                                                                                                 \
-    "running programs in a container is not implemented; connect over the network, for example with ssh"
+enum { WORDS_MAX = 12, HELP_COLUMN = 44 };
+
+#define INTERNAL "Atoll's services do this themselves"
 
 static const struct alias {
     const char *program;
@@ -39,7 +39,7 @@ static const struct alias {
     {"qm", "snapshot", "qemu snapshot", "vmid snapname", 0},
     {"qm", "rollback", "qemu rollback", "vmid snapname", 0},
     {"qm", "delsnapshot", "qemu delete-snapshot", "vmid snapname", 0},
-    {"qm", "listsnapshot", "qemu snapshots", "vmid", 0},
+    {"qm", "listsnapshot", "qemu snapshots", "vmid", CLI_FORM_SNAPSHOTS},
     {"qm", "clone", "qemu clone", "vmid newid", 0},
     {"qm", "template", "qemu template", "vmid", 0},
     {"qm", "move-disk", "qemu move-disk", "vmid disk storage", 0},
@@ -47,12 +47,12 @@ static const struct alias {
     {"qm", "disk move", "qemu move-disk", "vmid disk storage", 0},
     {"qm", "unlink", "qemu unlink", "vmid", 0},
     {"qm", "disk unlink", "qemu unlink", "vmid", 0},
-    {"qm", "agent", "qemu agent", "vmid command", 0},
-    {"qm", "guest cmd", "qemu agent", "vmid command", 0},
-    {"qm", "guest exec-status", "qemu agent-exec-status", "vmid pid", 0},
+    {"qm", "agent", "qemu agent", "vmid command", CLI_FORM_AGENT},
+    {"qm", "guest cmd", "qemu agent", "vmid command", CLI_FORM_AGENT},
+    {"qm", "guest exec-status", "qemu agent-exec-status", "vmid pid", CLI_FORM_JSON},
     {"qm", "guest exec", "qemu agent-exec", "vmid command", CLI_FORM_EXEC},
     {"qm", "guest passwd", "qemu agent-set-user-password", "vmid username", 0},
-    {"qm", "monitor", "qemu monitor", "vmid command", 0},
+    {"qm", "monitor", "qemu monitor", "vmid command", CLI_FORM_MONITOR},
     {"qm", "cloudinit dump", "qemu cloudinit-dump", "vmid type", 0},
     {"qm", "cloudinit pending", "qemu cloudinit-pending", "vmid", 0},
     {"qm", "cloudinit update", "qemu cloudinit-update", "vmid", 0},
@@ -61,6 +61,16 @@ static const struct alias {
     {"qm", "terminal", "qemu console", "vmid", 0},
     {"qm", "vncproxy", NULL, "use the console of the web page, or: atoll vm vncproxy VMID", 0},
     {"qm", "sendkey", "qemu sendkey", "vmid key", 0},
+    {"qm", "wait", "qemu status", "vmid", CLI_FORM_WAIT},
+    {"qm", "showcmd", "qemu showcmd", "vmid", 0},
+    {"qm", "rescan", "qemu rescan", "", 0},
+    {"qm", "disk rescan", "qemu rescan", "", 0},
+    {"qm", "importovf", "qemu create", "vmid manifest storage", CLI_FORM_OVF},
+    {"qm", "import", NULL, "export the VM as OVF and use qm importovf, or use qm disk import", 0},
+    {"qm", "enroll-efi-keys", NULL, "replace efidisk0 by a new one with pre-enrolled-keys=1", 0},
+    {"qm", "cleanup", NULL, INTERNAL, 0},
+    {"qm", "nbdstop", NULL, INTERNAL, 0},
+    {"qm", "mtunnel", NULL, INTERNAL, 0},
     {"pct", "list", "lxc list --node localhost", "", CLI_FORM_PCT_LIST},
     {"pct", "create", "lxc create", "vmid ostemplate", 0},
     {"pct", "restore", "lxc create --restore 1", "vmid ostemplate", 0},
@@ -78,7 +88,7 @@ static const struct alias {
     {"pct", "destroy", "lxc delete", "vmid", 0},
     {"pct", "migrate", "lxc migrate", "vmid target", 0},
     {"pct", "snapshot", "lxc snapshot", "vmid snapname", 0},
-    {"pct", "listsnapshot", "lxc snapshots", "vmid", 0},
+    {"pct", "listsnapshot", "lxc snapshots", "vmid", CLI_FORM_SNAPSHOTS},
     {"pct", "rollback", "lxc rollback", "vmid snapname", 0},
     {"pct", "delsnapshot", "lxc delete-snapshot", "vmid snapname", 0},
     {"pct", "clone", "lxc clone", "vmid newid", 0},
@@ -89,9 +99,18 @@ static const struct alias {
     {"pct", "resize", "lxc resize", "vmid disk size", 0},
     {"pct", "enter", "lxc enter", "vmid", 0},
     {"pct", "console", "lxc console", "vmid", 0},
-    {"pct", "exec", NULL, EXEC, 0},
+    {"pct", "exec", "lxc exec", "vmid", 0},
+    {"pct", "push", "lxc push", "vmid file destination", 0},
+    {"pct", "pull", "lxc pull", "vmid path destination", 0},
+    {"pct", "mount", "lxc mount", "vmid", 0},
+    {"pct", "unmount", "lxc unmount", "vmid", 0},
+    {"pct", "df", "lxc df", "vmid", 0},
+    {"pct", "fsck", "lxc fsck", "vmid", 0},
+    {"pct", "fstrim", "lxc fstrim", "vmid", 0},
+    {"pct", "rescan", "lxc rescan", "", 0},
+    {"pct", "cpusets", NULL, "use: pct exec VMID -- grep Cpus_allowed_list /proc/1/status", 0},
     {"pvesh", "get", "api get", NULL, 0},
-    {"pvesh", "ls", "api get", NULL, 0},
+    {"pvesh", "ls", "api get", NULL, CLI_FORM_CHILDREN},
     {"pvesh", "create", "api create", NULL, 0},
     {"pvesh", "set", "api set", NULL, 0},
     {"pvesh", "delete", "api delete", NULL, 0},
@@ -104,6 +123,9 @@ static const struct alias {
     {"pvesm", "add", "storage create", "type storage", 0},
     {"pvesm", "set", "storage update", "storage", 0},
     {"pvesm", "remove", "storage delete", "storage", 0},
+    {"pvesm", "extractconfig", "backup extract-config", "volume", 0},
+    {"pvesm", "prune-backups", "storage prune", "storage", CLI_FORM_PRUNE},
+    {"pvesm", "apiinfo", NULL, "Atoll has no storage plugins", 0},
     {"pveum", "user list", "access users", "", 0},
     {"pveum", "user add", "access create-user", "userid", 0},
     {"pveum", "user modify", "access update-user", "userid", 0},
@@ -114,6 +136,8 @@ static const struct alias {
     {"pveum", "user token modify", "access update-token", "userid tokenid", 0},
     {"pveum", "user token delete", "access delete-token", "userid tokenid", 0},
     {"pveum", "user token remove", "access delete-token", "userid tokenid", 0},
+    {"pveum", "user token permissions", "access permissions", "userid tokenid", CLI_FORM_TOKEN},
+    {"pveum", "ticket", NULL, "use: pvesh create /access/ticket --username USER --password -", 0},
     {"pveum", "passwd", "access change-password --password -", "userid", 0},
     {"pveum", "acl list", "access acl", "", 0},
     {"pveum", "acl modify", "access update-acl", "path", 0},
@@ -152,6 +176,13 @@ static const struct alias {
     {"pvecm", "qdevice remove", "cluster witness-remove", NULL, 0},
     {"pvecm", "qdevice status", "cluster witness-status", NULL, 0},
     {"pvecm", "apiver", "cluster api-version", NULL, 0},
+    {"pvecm", "updatecerts", NULL,
+     "each node renews its cluster certificate, and the gateway reloads its own; to test the cluster, use: "
+     "atoll cluster check",
+     0},
+    {"pvecm", "addnode", NULL, "use pvecm add on the new node", 0},
+    {"pvecm", "keygen", NULL, "pvecm create generates the keys", 0},
+    {"pvecm", "mtunnel", NULL, INTERNAL, 0},
     {"pvesr", "create-local-job", "replication create", "id target", 0},
     {"pvesr", "list", "replication list", NULL, 0},
     {"pvesr", "read", "replication show", NULL, 0},
@@ -161,6 +192,10 @@ static const struct alias {
     {"pvesr", "delete", "replication delete", NULL, 0},
     {"pvesr", "status", "replication status --node localhost", NULL, 0},
     {"pvesr", "schedule-now", "replication run", NULL, 0},
+    {"pvesr", "run", NULL, "backup-agent runs the jobs; to run one now, use pvesr schedule-now", 0},
+    {"pvesr", "prepare-local-job", NULL, INTERNAL, 0},
+    {"pvesr", "finalize-local-job", NULL, INTERNAL, 0},
+    {"pvesr", "set-state", NULL, INTERNAL, 0},
     {"ha-manager", "add", "ha add", NULL, 0},
     {"ha-manager", "set", "ha set", NULL, 0},
     {"ha-manager", "remove", "ha remove", NULL, 0},
@@ -186,6 +221,7 @@ static const struct alias {
     {"ha-manager", "crm-command node-maintenance disable", "ha maintenance-disable", NULL, 0},
     {"vzdump", "", "backup create", "vmid", 0},
     {"qmrestore", "", "qemu create", "archive vmid", 0},
+    {"pveversion", "", "node status --node localhost", "", CLI_FORM_VERSION},
 };
 
 static const char *base_name(const char *path)
@@ -194,26 +230,79 @@ static const char *base_name(const char *path)
     return slash != NULL ? slash + 1 : path;
 }
 
-/* Returns the number of words from argv[1] that form this command, or 0 if it does not match. */
-static int match_command(const struct alias *alias, int argc, const char *const *argv)
+/* --- finding the command --- */
+
+/* The search for the next word of a command. */
+struct search {
+    const char *program;
+    const char *before; /* the words found so far, each with a space behind it */
+    const char *typed;
+    const struct alias *found;
+    const char *word; /* of `found` */
+    bool is_ambiguous;
+};
+
+static bool has_same_effect(const struct alias *left, const struct alias *right)
 {
-    int count = 0;
-    for (const char *at = alias->command; *at != '\0'; count++) {
-        size_t length = strcspn(at, " ");
-        const char *given = count + 1 < argc ? argv[count + 1] : "";
-        if (strlen(given) != length || strncmp(given, at, length) != 0)
-            return 0;
-        at += length;
-        at += *at == ' ';
-    }
-    return count;
+    return left->translation != NULL && right->translation != NULL &&
+           strcmp(left->translation, right->translation) == 0 && left->form == right->form;
 }
+
+/* Lists the matching words in `choices`. */
+static void find_word(struct search *search, struct atl_arena *arena, struct atl_buf *choices)
+{
+    const size_t skip = strlen(search->before);
+    for (const struct alias *alias = table; alias < table + ATL_COUNT(table); alias++) {
+        if (strcmp(alias->program, search->program) != 0 ||
+            strncmp(alias->command, search->before, skip) != 0)
+            continue;
+        const char *word =
+            atl_arena_strndup(arena, alias->command + skip, strcspn(alias->command + skip, " "));
+        if (search->typed[0] == '\0' || strncmp(word, search->typed, strlen(search->typed)) != 0)
+            continue;
+        if (strcmp(word, search->typed) == 0) {
+            *search = (struct search){.found = alias, .word = word};
+            return;
+        }
+        if (search->found != NULL &&
+            (strcmp(word, search->word) == 0 || has_same_effect(alias, search->found)))
+            continue;
+        search->is_ambiguous = search->found != NULL;
+        search->found = alias;
+        search->word = word;
+        atl_buf_printf(choices, "%s%s", choices->length > 0 ? ", " : "", word);
+    }
+}
+
+/* Leaves *ret_alias unchanged if the words are no command. *used counts the words of argv that were read. */
+static enum atl_code find_command(const char *program, int argc, const char *const *argv, int *used,
+                                  const struct alias **ret_alias, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const char *before = ""; *used < argc;) {
+        ATL_BUF_AT_EXIT struct atl_buf choices = {0};
+        struct search search = {.program = program, .before = before, .typed = argv[(*used)++]};
+        find_word(&search, &arena, &choices);
+        if (search.is_ambiguous)
+            return atl_fail(err, ATL_E_INVALID, NULL, "'%s %s%s' is ambiguous: %s", program, before,
+                            search.typed, choices.data);
+        if (search.found == NULL)
+            return ATL_OK;
+        before = atl_arena_format(&arena, "%s%s ", before, search.word);
+        if (strlen(before) > strlen(search.found->command)) {
+            *ret_alias = search.found;
+            return ATL_OK;
+        }
+    }
+    return ATL_OK;
+}
+
+/* --- translating it --- */
 
 struct writer {
     struct atl_arena *arena;
     const char **argv;
     int argc;
-    struct cli_aliases *words;
 };
 
 /* Adds each word of a text. */
@@ -227,17 +316,13 @@ static void add_words(struct writer *w, const char *text)
     }
 }
 
-static bool is_option(const char *word)
-{
-    return word[0] == '-' && (isalpha((unsigned char)word[1]) || (word[1] == '-' && word[2] != '\0'));
-}
-
 /* Turns the leading positional arguments into named options. Returns the number of words used. */
 static int add_named(struct writer *w, const char *names, int argc, const char *const *argv)
 {
     int used = 0;
     for (const char *at = names;
-         *at != '\0' && used < argc && strcmp(argv[used], "--") != 0 && !is_option(argv[used]); used++) {
+         *at != '\0' && used < argc && strcmp(argv[used], "--") != 0 && !cli_link_is_option(argv[used]);
+         used++) {
         size_t length = strcspn(at, " ");
         w->argv[w->argc++] = atl_arena_format(w->arena, "--%.*s", (int)length, at);
         w->argv[w->argc++] = argv[used];
@@ -247,177 +332,49 @@ static int add_named(struct writer *w, const char *names, int argc, const char *
     return used;
 }
 
-/* Translates the output options that all links share. Returns the number of words used. */
-static int add_output(struct writer *w, const char *option, int argc, const char *const *argv)
+/* Appends "qm migrate VMID TARGET". */
+static void add_usage(const struct alias *alias, struct atl_buf *out)
 {
-    static const char *const ignored[] = {"noborder", "noheader", "human-readable", "quiet"};
-    bool has_value = argc > 1 && !is_option(argv[1]);
-    if (strcmp(option, "output-format") == 0 && has_value) {
-        w->argv[w->argc++] = "--output";
-        w->argv[w->argc++] = strcmp(argv[1], "text") == 0 ? "table" : argv[1];
-        return 2;
-    }
-    if (strcmp(option, "verbose") == 0 && w->words->form == CLI_FORM_STATUS) {
-        w->words->form = CLI_FORM_KEYS;
-        return 1 + (has_value && isdigit((unsigned char)argv[1][0]));
-    }
-    for (size_t i = 0; i < ATL_COUNT(ignored); i++)
-        if (strcmp(option, ignored[i]) == 0)
-            return 1 + (has_value && isdigit((unsigned char)argv[1][0]));
-    return 0;
+    const char *names = alias->translation != NULL && alias->names != NULL ? alias->names : "";
+    atl_buf_printf(out, "%s%s%s%s", alias->program, alias->command[0] != '\0' ? " " : "", alias->command,
+                   names[0] != '\0' ? " " : "");
+    for (; *names != '\0'; names++)
+        atl_buf_char(out, (char)toupper((unsigned char)*names));
 }
 
-/* Users of pveum write --group and --role for --groups and --roles. */
-static const char *plural_ending(const struct writer *w, const char *option)
+/* rest: the index of the first word behind the command. */
+static void translate_command(const struct alias *alias, int rest, bool wants_help, struct atl_arena *arena,
+                              struct cli_aliases *words)
 {
-    static const char *const lists[] = {"user", "group", "role", "token", "priv"};
-    bool is_acl = strcmp(w->argv[2], "update-acl") == 0;
-    for (size_t i = 0; i < ATL_COUNT(lists) && strcmp(w->argv[1], "access") == 0; i++)
-        if (strcmp(option, lists[i]) == 0 && (is_acl || strcmp(option, "token") != 0))
-            return "s";
-    return "";
-}
-
-/* Options may begin with one dash. The words after -- are a guest program and its arguments. */
-static void add_rest(struct writer *w, int argc, const char *const *argv)
-{
-    int end = 0;
-    while (end < argc && strcmp(argv[end], "--") != 0)
-        end++;
-    for (int i = 0; i < end;) {
-        const char *word = argv[i];
-        int used = 0;
-        if (is_option(word)) {
-            const char *option = word + 1 + (word[1] == '-');
-            used = add_output(w, option, end - i, argv + i);
-            if (used == 0)
-                word = option[1] != '\0'
-                           ? atl_arena_format(w->arena, "--%s%s", option, plural_ending(w, option))
-                           : word;
-        }
-        if (used == 0) {
-            w->argv[w->argc++] = word;
-            used = 1;
-        }
-        i += used;
-    }
-    for (int i = end + 1; i < argc; i++) {
-        w->argv[w->argc++] = "--command";
-        w->argv[w->argc++] = argv[i];
-    }
-}
-
-static void translate_command(const struct alias *alias, int argc, const char *const *argv,
-                              struct atl_arena *arena, struct cli_aliases *words)
-{
+    const int argc = words->argc;
+    const char *const *argv = words->argv;
     struct writer w = {.arena = arena,
-                       .argv = atl_arena_array(arena, const char *, 2 * (size_t)argc + WORDS_MAX),
-                       .words = words};
-    *words = (struct cli_aliases){.is_link = true, .form = alias->form};
+                       .argv = atl_arena_array(arena, const char *, 2 * (size_t)argc + WORDS_MAX)};
+    ATL_BUF_AT_EXIT struct atl_buf usage = {0};
+    add_usage(alias, &usage);
     w.argv[w.argc++] = argv[0];
     add_words(&w, alias->translation);
-    int rest = 1 + match_command(alias, argc, argv);
+    if (wants_help) {
+        add_words(&w, "--help");
+        rest = argc;
+    }
     if (alias->names != NULL)
         rest += add_named(&w, alias->names, argc - rest, argv + rest);
-    add_rest(&w, argc - rest, argv + rest);
-    words->argv = w.argv;
-    words->argc = w.argc;
-}
-
-/*
- * Turns "importdisk 100 a.qcow2 local" into "set-task --vmid 100 --scsi30 local:0,import-from=a.qcow2".
- * cli_import.c detaches the disk afterwards.
- */
-static enum atl_code join_import(struct cli_aliases *words, struct atl_arena *arena, struct atl_error *err)
-{
-    enum { SOURCE = 6, STORAGE = 8, REST = 9 }; /* positions of the values in the translated argv */
-    const char *const *given = words->argv;
-    if (words->argc < REST || strcmp(given[STORAGE - 1], "--storage") != 0)
-        return atl_fail(err, ATL_E_INVALID, NULL,
-                        "usage: qm importdisk VMID SOURCE STORAGE [--format FORMAT]");
-    const char **joined = atl_arena_array(arena, const char *, (size_t)words->argc);
-    const char *format = NULL;
-    const char *disk = CLI_IMPORT_DISK;
-    int count = 7;
-    for (int i = REST; i < words->argc; i++) {
-        if (strcmp(given[i], "--format") == 0 && i + 1 < words->argc)
-            format = given[++i];
-        else if (strcmp(given[i], "--target-disk") == 0 && i + 1 < words->argc)
-            disk = given[++i];
-        else
-            joined[count++] = given[i];
-    }
-    memcpy(joined, given, 5 * sizeof joined[0]);
-    joined[5] = atl_arena_format(arena, "--%s", disk);
-    joined[6] = atl_arena_format(arena, "%s:0,import-from=%s%s%s", given[STORAGE], given[SOURCE],
-                                 format != NULL ? ",format=" : "", format != NULL ? format : "");
-    words->argv = joined;
-    words->argc = count;
-    return ATL_OK;
-}
-
-/* Reads an option of `qm guest exec`, as "--timeout 5" or "--timeout=5". Sets the number of words used. */
-static enum atl_code read_exec_option(const char *word, const char *next, struct cli_exec_options *exec,
-                                      int *ret_used, struct atl_error *err)
-{
-    enum { SYNCHRONOUS, PASS_STDIN, TIMEOUT, OPTIONS };
-    static const char *const names[OPTIONS] = {"--synchronous", "--pass-stdin", "--timeout"};
-    const size_t length = strcspn(word, "=");
-    size_t option = 0;
-    while (option < OPTIONS && (strlen(names[option]) != length || strncmp(word, names[option], length) != 0))
-        option++;
-    *ret_used = 0;
-    if (option == OPTIONS)
-        return ATL_OK;
-    const bool takes_next = word[length] == '\0' && next != NULL && !is_option(next);
-    const char *value = option == TIMEOUT ? "" : "1";
-    if (takes_next || word[length] == '=')
-        value = takes_next ? next : word + length + 1;
-    const size_t digits = strspn(value, option == TIMEOUT ? "0123456789" : "01");
-    if (digits == 0 || digits > (option == TIMEOUT ? 9 : 1) || value[digits] != '\0')
-        return atl_fail(err, ATL_E_INVALID, names[option] + 2, "%s needs %s, got '%s'", names[option],
-                        option == TIMEOUT ? "a number of seconds" : "0 or 1", value);
-    if (option == TIMEOUT)
-        exec->timeout_s = (uint32_t)strtoul(value, NULL, 10);
-    else if (option == PASS_STDIN)
-        exec->passes_stdin = value[0] == '1';
-    else
-        exec->waits = value[0] == '1';
-    *ret_used = 1 + takes_next;
-    return ATL_OK;
-}
-
-/* Removes the options that cli_exec.c handles. The words of the guest's program follow "--command". */
-static enum atl_code split_exec(struct cli_aliases *words, struct atl_arena *arena, struct atl_error *err)
-{
-    const char **kept = atl_arena_array(arena, const char *, (size_t)words->argc + 1);
-    int count = 0;
-    words->exec = (struct cli_exec_options){.waits = true, .timeout_s = EXEC_TIMEOUT_S};
-    for (int i = 0; i < words->argc;) {
-        const char *word = words->argv[i];
-        atl_assert(word != NULL);
-        const char *next = i + 1 < words->argc ? words->argv[i + 1] : NULL;
-        int used = 0;
-        enum atl_code code = read_exec_option(word, next, &words->exec, &used, err);
-        if (code != ATL_OK)
-            return code;
-        i += used;
-        if (used == 0)
-            kept[count++] = words->argv[i++];
-        if (next != NULL && strcmp(word, "--command") == 0)
-            kept[count++] = words->argv[i++];
-    }
-    words->argv = kept;
-    words->argc = count;
-    return ATL_OK;
+    while (rest < argc)
+        w.argv[w.argc++] = argv[rest++];
+    *words = (struct cli_aliases){.argv = w.argv,
+                                  .argc = w.argc,
+                                  .is_link = true,
+                                  .form = alias->form,
+                                  .names = alias->names,
+                                  .usage = atl_arena_strdup(arena, usage.data)};
 }
 
 /* Returns true if an earlier entry translates to the same command. */
 static bool is_synonym(const struct alias *alias)
 {
     for (const struct alias *other = table; other < alias; other++)
-        if (other->translation != NULL && strcmp(other->translation, alias->translation) == 0 &&
-            other->form == alias->form)
+        if (has_same_effect(other, alias))
             return true;
     return false;
 }
@@ -436,35 +393,44 @@ static enum atl_code reject_unknown_command(const char *program, struct atl_erro
                     list.data);
 }
 
+static const struct alias *find_program(const char *program)
+{
+    for (size_t i = 0; i < ATL_COUNT(table); i++)
+        if (strcmp(table[i].program, program) == 0)
+            return &table[i];
+    return NULL;
+}
+
+static bool is_help_option(const char *word)
+{
+    return strcmp(word, "--help") == 0 || strcmp(word, "-help") == 0 || strcmp(word, "-h") == 0;
+}
+
 enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct atl_arena *arena,
                                     struct cli_aliases *ret_aliases, struct atl_error *err)
 {
     const char *program = argc > 0 ? base_name(argv[0]) : "";
-    bool known = false;
-    const struct alias *best = NULL;
-    for (size_t i = 0; i < ATL_COUNT(table); i++) {
-        if (strcmp(table[i].program, program) != 0)
-            continue;
-        known = true;
-        if (table[i].command[0] == '\0' ||
-            match_command(&table[i], argc, argv) > (best != NULL ? match_command(best, argc, argv) : 0))
-            best = &table[i];
-    }
+    const struct alias *first = find_program(program);
     *ret_aliases = (struct cli_aliases){.argv = argv, .argc = argc};
-    bool wants_help =
-        argc == 1 || strcmp(argv[1], "help") == 0 || (best == NULL && strcmp(argv[1], "--help") == 0);
-    if (known && wants_help) {
+    if (first == NULL)
+        return ATL_OK;
+    const bool wants_help = argc > 1 && strcmp(argv[1], "help") == 0;
+    const struct alias *alias = first->command[0] == '\0' ? first : NULL;
+    int used = 1 + wants_help;
+    enum atl_code code = alias == NULL ? find_command(program, argc, argv, &used, &alias, err) : ATL_OK;
+    if (code != ATL_OK)
+        return code;
+    if ((argc == 1 && first->form != CLI_FORM_VERSION) ||
+        (alias == NULL && (wants_help || is_help_option(argv[used - 1])))) {
         ret_aliases->help = program;
         return ATL_OK;
     }
-    if (best == NULL)
-        return known ? reject_unknown_command(program, err) : ATL_OK;
-    if (best->translation == NULL)
-        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "%s %s: %s", program, best->command, best->names);
-    translate_command(best, argc, argv, arena, ret_aliases);
-    if (best->form == CLI_FORM_EXEC)
-        return split_exec(ret_aliases, arena, err);
-    return best->form == CLI_FORM_IMPORT ? join_import(ret_aliases, arena, err) : ATL_OK;
+    if (alias == NULL)
+        return reject_unknown_command(program, err);
+    if (alias->translation == NULL)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "%s %s: %s", program, alias->command, alias->names);
+    translate_command(alias, used, wants_help, arena, ret_aliases);
+    return ATL_OK;
 }
 
 const char *cli_aliases_program(size_t i)
@@ -517,13 +483,13 @@ bool cli_aliases_complete(const char *program, const char *const *words, size_t 
 static void add_line(const struct alias *alias, bool padded, struct atl_buf *out)
 {
     ATL_BUF_AT_EXIT struct atl_buf command = {0};
-    atl_buf_printf(&command, "%s%s%s", alias->program, alias->command[0] != '\0' ? " " : "", alias->command);
-    if (alias->translation != NULL && alias->names != NULL && alias->names[0] != '\0')
-        atl_buf_char(&command, ' ');
-    for (const char *at = alias->translation != NULL && alias->names != NULL ? alias->names : ""; *at != '\0';
-         at++)
-        atl_buf_char(&command, (char)toupper((unsigned char)*at));
-    atl_buf_printf(out, padded ? "  %-44s" : "%s\t", command.data);
+    add_usage(alias, &command);
+    if (!padded)
+        atl_buf_printf(out, "%s\t", command.data);
+    else if (command.length + 2 > HELP_COLUMN)
+        atl_buf_printf(out, "  %s\n  %*s", command.data, HELP_COLUMN, "");
+    else
+        atl_buf_printf(out, "  %-*s", HELP_COLUMN, command.data);
     atl_buf_printf(out, alias->translation != NULL ? "atoll %s\n" : "(%s)\n",
                    alias->translation != NULL ? alias->translation : alias->names);
 }
@@ -546,7 +512,8 @@ void cli_aliases_man(const char *program, const char *version, struct atl_buf *o
                    "%s \\- run atoll with the command names of another tool\n"
                    ".SH DESCRIPTION\n"
                    "This program is a link to \\fBatoll\\fR(1). Each command has the options of the atoll "
-                   "command on its right. Options may also begin with one dash. Secrets are accepted as "
+                   "command on its right. Options may also begin with one dash, and commands and "
+                   "options may be shortened. Secrets are accepted as "
                    "arguments, and are removed from the process list as soon as they are read.\n"
                    ".nf\n",
                    program, version, program);

@@ -8,22 +8,21 @@
 #include "pure/buf.h"
 #include "pure/error.h"
 
-/* The temporary drive of an imported disk if --target-disk is not given. */
-#define CLI_IMPORT_DISK "scsi30"
-
 struct cli_aliases {
     const char *const *argv; /* argv[0], noun, verb and arguments for atoll; lives in the arena */
     int argc;
     const char *help;   /* the program to print help for, or NULL */
     bool is_link;       /* called through a link such as qm */
     enum cli_form form; /* output format of that program, also in a pipe */
-    struct cli_exec_options exec;
+    const char *names;  /* see struct cli_link */
+    const char *usage;  /* "qm wait VMID" */
 };
 
 /*
- * Translates the argv of main(). Leaves it unchanged if the program name is not a known link.
- * Errors: ATL_E_INVALID unknown command (the text lists the valid ones); ATL_E_UNIMPLEMENTED the command is
- * known but not implemented.
+ * Translates the argv of main(). Leaves it unchanged if the program name is not a known link. Each word of a
+ * command may be shortened. cli_args_parse() reads the options.
+ * Errors: ATL_E_INVALID unknown or ambiguous command (the text lists the valid ones); ATL_E_UNIMPLEMENTED the
+ * command is known but not implemented.
  */
 ATL_MUST_CHECK enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct atl_arena *arena,
                                                    struct cli_aliases *ret_aliases, struct atl_error *err);

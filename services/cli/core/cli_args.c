@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#include "atoll/local/v1/local.atl.h"
+#include "core/cli_link.h"
+#include "pure/number.h"
+
 struct reader {
     const struct cli_commands *commands;
     struct atl_arena *arena;
@@ -14,6 +18,7 @@ struct reader {
     const char *positional[CLI_POSITIONALS]; /* names of the positional parameters */
     size_t positionals;
     size_t positional_at;
+    bool has_seen_dashes; /* "--" has ended the options */
 };
 
 struct global {
@@ -37,11 +42,13 @@ static enum atl_code read_output(struct reader *r, const char *value)
         r->args->output = CLI_OUTPUT_JSON;
     else if (strcmp(value, "json-pretty") == 0)
         r->args->output = CLI_OUTPUT_JSON_PRETTY;
-    else if (strcmp(value, "table") == 0)
+    else if (strcmp(value, "yaml") == 0)
+        r->args->output = CLI_OUTPUT_YAML;
+    else if (strcmp(value, "table") == 0 || (r->args->is_link && strcmp(value, "text") == 0))
         r->args->output = CLI_OUTPUT_TABLE;
     else
-        return atl_fail(r->err, ATL_E_INVALID, "output",
-                        "--output must be json, json-pretty or table, not '%s'", value);
+        return atl_fail(r->err, ATL_E_INVALID, "output", "%s, json, json-pretty or yaml, not '%s'",
+                        r->args->is_link ? "--output-format must be text" : "--output must be table", value);
     return ATL_OK;
 }
 
@@ -92,12 +99,50 @@ static bool find_own_option(const struct reader *r, const char *name, size_t *re
     return false;
 }
 
+enum atl_code cli_args_add(struct cli_args *args, const char *name, const char *value, struct atl_error *err)
+{
+    if (args->count == CLI_PARAMS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, name, "too many parameters");
+    args->params[args->count++] = (struct atl_param){.name = name, .value = value};
+    return ATL_OK;
+}
+
+const char *cli_args_value(const struct cli_args *args, const char *name)
+{
+    for (size_t i = 0; i < args->count; i++)
+        if (strcmp(args->params[i].name, name) == 0)
+            return args->params[i].value;
+    return NULL;
+}
+
 static enum atl_code add_param(struct reader *r, const char *name, const char *value)
 {
-    if (r->args->count == CLI_PARAMS_MAX)
-        return atl_fail(r->err, ATL_E_LIMIT, name, "too many parameters");
-    r->args->params[r->args->count++] = (struct atl_param){.name = name, .value = value};
-    return ATL_OK;
+    return cli_args_add(r->args, name, value, r->err);
+}
+
+static bool was_given(const struct cli_args *args, const char *name)
+{
+    return (strcmp(name, "node") == 0 && args->node != NULL) || cli_args_value(args, name) != NULL;
+}
+
+static bool runs_program(const struct cli_args *args)
+{
+    return args->command != NULL && args->command->rpc == &atl_rpc_local_v1_Lxc_Exec;
+}
+
+/*
+ * Returns true if the next word is the value of a boolean option. After an option of a link, a word that is
+ * no boolean is an argument: "pct destroy --purge 200".
+ */
+static bool has_boolean_value(const struct reader *r)
+{
+    bool value = false;
+    if (r->at + 1 >= r->argc)
+        return false;
+    const char *next = r->argv[r->at + 1];
+    if (r->args->is_link || runs_program(r->args))
+        return atl_bool_from_text(next, &value);
+    return strncmp(next, "--", 2) != 0;
 }
 
 /* Accepts - and _ in option names: --max-restart also finds max_restart. */
@@ -131,9 +176,8 @@ static enum atl_code read_parameter(struct reader *r, const char *name, const ch
     if (field == NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll %s %s --help", name,
                         r->args->command->noun, r->args->command->verb);
-    bool next_is_option = r->at + 1 >= r->argc || strncmp(r->argv[r->at + 1], "--", 2) == 0;
     const char *value = inline_value;
-    if (value == NULL && field->kind == ATL_KIND_BOOL && next_is_option)
+    if (value == NULL && field->kind == ATL_KIND_BOOL && !has_boolean_value(r))
         value = "1";
     if (value == NULL)
         value = read_value(r, NULL);
@@ -167,13 +211,20 @@ static bool read_follow(struct reader *r, const char *name)
     return is_flag && args->command == follow;
 }
 
-static enum atl_code read_option(struct reader *r, const char *word)
+static enum atl_code read_link_option(struct reader *r, const struct cli_link_option *option,
+                                      const char *inline_value)
 {
-    const char *equals = strchr(word, '=');
-    const char *inline_value = equals != NULL ? equals + 1 : NULL;
-    const char *name = equals != NULL ? atl_arena_strndup(r->arena, word, (size_t)(equals - word)) : word;
-    if (equals == NULL && read_flag(r, name))
-        return ATL_OK;
+    const bool is_bare = option->value == NULL && inline_value == NULL && !has_boolean_value(r);
+    const char *value = is_bare ? "1" : read_value(r, inline_value);
+    if (value == NULL)
+        return atl_fail(r->err, ATL_E_INVALID, option->name, "--%s needs a value", option->name);
+    if (strcmp(option->name, "output-format") == 0)
+        return read_output(r, value);
+    return cli_link_set(r->args, option, value, r->err);
+}
+
+static enum atl_code read_named_option(struct reader *r, const char *name, const char *inline_value)
+{
     size_t offset = 0;
     if (find_own_option(r, name, &offset)) {
         const char *value = read_value(r, inline_value);
@@ -195,6 +246,27 @@ static enum atl_code read_option(struct reader *r, const char *word)
     if (r->args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll --help", name);
     return read_parameter(r, name, inline_value);
+}
+
+/* A link expands a name only if no option has it. */
+static enum atl_code read_option(struct reader *r, const char *word)
+{
+    const char *equals = strchr(word, '=');
+    const char *inline_value = equals != NULL ? equals + 1 : NULL;
+    const char *name = equals != NULL ? atl_arena_strndup(r->arena, word, (size_t)(equals - word)) : word;
+    size_t offset = 0;
+    if (equals == NULL && read_flag(r, name))
+        return ATL_OK;
+    if (!r->args->is_link)
+        return read_named_option(r, name, inline_value);
+    const bool is_known = cli_link_find_option(r->args, name) != NULL || find_own_option(r, name, &offset) ||
+                          (r->args->command != NULL && find_field(r, &name) != NULL);
+    enum atl_code code = is_known ? ATL_OK : cli_link_expand_option(r->args, &name, r->arena, r->err);
+    if (code != ATL_OK)
+        return code;
+    const struct cli_link_option *option = cli_link_find_option(r->args, name);
+    return option != NULL ? read_link_option(r, option, inline_value)
+                          : read_named_option(r, name, inline_value);
 }
 
 /* A command that affects all guests of a node needs an explicit node name. */
@@ -222,9 +294,10 @@ static bool is_required(const struct atl_rpc *rpc, const char *name)
 size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const char *names[CLI_POSITIONALS])
 {
     /* If the path has no positional parameters, these are positional when they are required. */
-    static const char *const more[] = {
-        "vmid",   "clustername", "hostname", "address", "sid",           "group", "rule", "poolid",
-        "userid", "groupid",     "roleid",   "storage", "resource-mode", "store", "path", "source"};
+    static const char *const more[] = {"vmid",   "clustername", "hostname",      "address", "sid",
+                                       "group",  "rule",        "poolid",        "userid",  "groupid",
+                                       "roleid", "storage",     "resource-mode", "store",   "path",
+                                       "source", "file",        "destination",   "volume"};
     const char *path = rpc->path != NULL ? rpc->path : "";
     size_t count = 0;
     for (const char *at = path; (at = strchr(at, '{')) != NULL;) {
@@ -247,17 +320,33 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const
     return count;
 }
 
+/* pvesh accepts "nodes" and "/nodes/" for "/nodes". The top becomes "". */
+static const char *normalize_path(const char *path, struct atl_arena *arena)
+{
+    path += strspn(path, "/");
+    int length = (int)strlen(path);
+    while (length > 0 && path[length - 1] == '/')
+        length--;
+    return length > 0 ? atl_arena_format(arena, "/%.*s", length, path) : "";
+}
+
 static enum atl_code read_api(struct reader *r, const char *word)
 {
     if (r->args->verb == NULL) {
         r->args->verb = word;
         return ATL_OK;
     }
-    if (r->args->command != NULL)
+    if (r->args->command != NULL && r->has_seen_dashes &&
+        cli_command_field(r->args->command, "command") != NULL)
+        return add_param(r, "command", word);
+    if (r->args->command != NULL || r->args->link.path != NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'", word);
+    const char *path = r->args->is_link ? normalize_path(word, r->arena) : word;
     r->args->command =
-        cli_commands_match(r->commands, r->args->verb, word, r->arena, r->args->params, &r->args->count);
-    if (r->args->command == NULL)
+        cli_commands_match(r->commands, r->args->verb, path, r->arena, r->args->params, &r->args->count);
+    if (r->args->link.form == CLI_FORM_CHILDREN) /* a path may have children and no method */
+        r->args->link.path = path;
+    else if (r->args->command == NULL)
         return atl_fail(r->err, ATL_E_ABSENT, NULL, "there is no method '%s' for the path %s", r->args->verb,
                         word);
     return ATL_OK;
@@ -311,6 +400,54 @@ static enum atl_code add_fixed_params(struct reader *r)
     return code;
 }
 
+/* All other words belong to the program, except the first "--". */
+static void read_program(struct reader *r)
+{
+    struct cli_args *args = r->args;
+    args->program = atl_arena_array(r->arena, const char *, (size_t)r->argc);
+    for (; r->at < r->argc; r->at++)
+        if (r->has_seen_dashes || strcmp(r->argv[r->at], "--") != 0)
+            args->program[args->program_count++] = r->argv[r->at];
+        else
+            r->has_seen_dashes = true;
+}
+
+/* Returns the name of a link's first positional argument that has no value yet, or NULL. */
+static const char *next_link_name(const struct reader *r)
+{
+    for (const char *at = r->args->link.names; at != NULL && *at != '\0'; at += strspn(at, " ")) {
+        const char *name = atl_arena_strndup(r->arena, at, strcspn(at, " "));
+        if (!was_given(r->args, name) && cli_link_value(r->args, name) == NULL)
+            return name;
+        at += strlen(name);
+    }
+    return NULL;
+}
+
+static enum atl_code read_argument(struct reader *r, const char *word)
+{
+    struct cli_args *args = r->args;
+    const char *name = next_link_name(r);
+    const struct cli_link_option *option = name != NULL ? cli_link_find_option(args, name) : NULL;
+    if (name != NULL)
+        return option != NULL ? cli_link_set(args, option, word, r->err) : add_param(r, name, word);
+    if (args->link.form == CLI_FORM_EXEC)
+        return add_param(r, "command", word);
+    if (runs_program(args) && was_given(args, "vmid")) {
+        read_program(r);
+        return ATL_OK;
+    }
+    if (r->positional_at == r->positionals && accepts_node_argument(args)) {
+        args->node = word;
+        return ATL_OK;
+    }
+    if (args->command->rpc->path != NULL && strcmp(args->command->rpc->path, "/nodes/{node}/vzdump") == 0)
+        return add_param(r, "vmid", word); /* any number of guests */
+    if (r->positional_at == r->positionals || args->link.names != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
+    return add_param(r, r->positional[r->positional_at++], word);
+}
+
 static enum atl_code read_word(struct reader *r, const char *word)
 {
     struct cli_args *args = r->args;
@@ -334,25 +471,7 @@ static enum atl_code read_word(struct reader *r, const char *word)
         r->positionals = cli_positionals(r->args->command->rpc, r->arena, r->positional);
         return add_fixed_params(r);
     }
-    if (r->positional_at == r->positionals && accepts_node_argument(args)) {
-        args->node = word;
-        return ATL_OK;
-    }
-    if (args->command->rpc->path != NULL && strcmp(args->command->rpc->path, "/nodes/{node}/vzdump") == 0)
-        return add_param(r, "vmid", word); /* any number of guests */
-    if (r->positional_at == r->positionals)
-        return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
-    return add_param(r, r->positional[r->positional_at++], word);
-}
-
-static bool was_given(const struct cli_args *args, const char *name)
-{
-    if (strcmp(name, "node") == 0 && args->node != NULL)
-        return true;
-    for (size_t i = 0; i < args->count; i++)
-        if (strcmp(args->params[i].name, name) == 0)
-            return true;
-    return false;
+    return read_argument(r, word);
 }
 
 /* A volume id such as "local:iso/a.iso" includes its storage, so the storage argument is optional. */
@@ -381,7 +500,7 @@ static enum atl_code add_storage(struct reader *r)
 static enum atl_code check_complete(struct reader *r)
 {
     struct cli_args *args = r->args;
-    if (args->help || args->version || args->noun == NULL)
+    if (args->help || args->version || args->noun == NULL || args->link.form == CLI_FORM_CHILDREN)
         return ATL_OK;
     if (args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "a verb is required; see atoll %s --help", args->noun);
@@ -392,24 +511,35 @@ static enum atl_code check_complete(struct reader *r)
         else if (!was_given(args, r->positional[i]))
             return atl_fail(r->err, ATL_E_INVALID, r->positional[i], "%s is missing; see atoll %s %s --help",
                             r->positional[i], args->command->noun, args->command->verb);
+    if (runs_program(args) && args->program_count == 0)
+        return atl_fail(r->err, ATL_E_INVALID, NULL, "the program is missing; write it after the id and --");
+    return args->is_link ? cli_link_finish(r->commands, args, r->arena, r->err) : ATL_OK;
+}
+
+static enum atl_code read_next(struct reader *r, const char *word)
+{
+    const bool is_link = r->args->is_link;
+    if (r->has_seen_dashes)
+        return read_word(r, word);
+    if (strncmp(word, "--", 2) == 0 && word[2] != '\0')
+        return read_option(r, word + 2);
+    if (strcmp(word, "-h") == 0 || (is_link && cli_link_is_option(word)))
+        return read_option(r, word + 1);
+    if (strcmp(word, "--") != 0 || !(is_link || runs_program(r->args)))
+        return read_word(r, word);
+    r->has_seen_dashes = true;
     return ATL_OK;
 }
 
 enum atl_code cli_args_parse(const struct cli_commands *commands, int argc, const char *const *argv,
                              struct atl_arena *arena, struct cli_args *ret_args, struct atl_error *err)
 {
-    *ret_args = (struct cli_args){.is_link = ret_args->is_link};
+    *ret_args = (struct cli_args){.is_link = ret_args->is_link,
+                                  .link = {.form = ret_args->link.form, .names = ret_args->link.names}};
     struct reader r = {
         .commands = commands, .arena = arena, .args = ret_args, .err = err, .argv = argv, .argc = argc};
     for (r.at = 1; r.at < argc; r.at++) {
-        const char *word = argv[r.at];
-        enum atl_code code = ATL_OK;
-        if (strncmp(word, "--", 2) == 0 && word[2] != '\0')
-            code = read_option(&r, word + 2);
-        else if (strcmp(word, "-h") == 0)
-            ret_args->help = true;
-        else
-            code = read_word(&r, word);
+        enum atl_code code = read_next(&r, argv[r.at]);
         if (code != ATL_OK)
             return code;
     }

@@ -5,6 +5,7 @@
 #ifndef CLI_CORE_CLI_CORE_H
 #define CLI_CORE_CLI_CORE_H
 
+#include "core/cli_forms.h"
 #include "pure/arena.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
@@ -74,18 +75,28 @@ enum { CLI_POSITIONALS = 16 };
 size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena,
                        const char *names[CLI_POSITIONALS]);
 
-enum cli_output { CLI_OUTPUT_AUTO, CLI_OUTPUT_TABLE, CLI_OUTPUT_JSON, CLI_OUTPUT_JSON_PRETTY };
+enum cli_output {
+    CLI_OUTPUT_AUTO,
+    CLI_OUTPUT_TABLE,
+    CLI_OUTPUT_JSON,
+    CLI_OUTPUT_JSON_PRETTY,
+    CLI_OUTPUT_YAML
+};
 
-/* The options of `qm guest exec` that the command handles itself. */
-struct cli_exec_options {
-    bool waits;
-    bool passes_stdin;
+/* The parts of a command that only links such as qm have; see cli_link.h. */
+struct cli_link {
+    enum cli_form form;
+    const char *names; /* of the positional arguments, separated by spaces; NULL: as for atoll */
+    const char *path;  /* of `pvesh ls` */
+    struct atl_param options[16];
+    size_t count;
     uint32_t timeout_s; /* 0: no limit */
 };
 
 struct cli_args {
     /* global options */
-    const char *host; /* https://HOST:8006, or NULL: local */
+    const char *host;       /* https://HOST:8006, or NULL: local */
+    bool host_is_inherited; /* it comes from ATOLL_HOST */
     const char *cacert;
     const char *token_file;
     const char *run_dir;
@@ -93,7 +104,7 @@ struct cli_args {
     const char *node;
     enum cli_output output;
     bool is_link; /* called through a link such as qm, which accepts secrets as arguments */
-    struct cli_exec_options exec;
+    struct cli_link link;
     const char *load_cert; /* see cli_file_options() */
     const char *save_cert;
     bool no_follow;
@@ -106,12 +117,20 @@ struct cli_args {
     struct atl_param params[CLI_PARAMS_MAX]; /* "-" and "@FILE" have not been read yet */
     bool reads_text[CLI_PARAMS_MAX];         /* params[i] is a text option given as "-" or "@FILE" */
     size_t count;
+    const char **program; /* the words that `atoll ct exec` runs */
+    size_t program_count;
 };
+
+/* Appends a parameter; both texts are borrowed. Errors: ATL_E_LIMIT. */
+ATL_MUST_CHECK enum atl_code cli_args_add(struct cli_args *args, const char *name, const char *value,
+                                          struct atl_error *err);
+/* Returns the first value of a parameter, or NULL. */
+const char *cli_args_value(const struct cli_args *args, const char *name);
 
 /*
  * Parses the command line. The path parameter `node` is an option; the other path parameters are positional,
- * in path order. Boolean options need no value. Secrets must be - (standard input) or @FILE. Only is_link of
- * ret_args is read.
+ * in path order. Boolean options need no value. Secrets must be - (standard input) or @FILE. Only is_link,
+ * link.form and link.names of ret_args are read.
  * Errors: ATL_E_INVALID with a message that tells the user what to type.
  */
 ATL_MUST_CHECK enum atl_code cli_args_parse(const struct cli_commands *commands, int argc,
@@ -163,6 +182,8 @@ void cli_offer(struct atl_buf *out, const char *word, const char *typed);
 struct cli_table_options {
     size_t width;                            /* terminal width in columns; 0: no limit */
     int64_t (*zone_offset)(int64_t seconds); /* UTC offset of local time; NULL: UTC */
+    bool has_no_header;
+    bool has_plain_numbers;
 };
 
 /*
@@ -173,6 +194,11 @@ struct cli_table_options {
 ATL_MUST_CHECK enum atl_code cli_table(const char *json, const struct atl_message *message,
                                        const struct cli_table_options *options, struct atl_buf *out,
                                        struct atl_error *err);
+
+/* Appends an answer's JSON data in the format that the options select. Errors: ATL_E_INVALID not JSON. */
+ATL_MUST_CHECK enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
+                                             struct cli_table_options options, struct atl_buf *out,
+                                             struct atl_error *err);
 
 /* --- confirmation messages --- */
 

@@ -5,10 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COLUMNS_MAX = 7 };
+#include "core/cli_data.h"
+#include "core/cli_units.h"
+
+enum { COLUMNS_MAX = 7, SNAPSHOT_NAME_WIDTH = 28 };
 
 enum cell_format {
     TEXT,
+    WORD, /* without blanks, which would shift the columns for awk */
     VM_STATUS,
     MEMBER, /* a node, marked if it is offline */
     NUMBER, /* 0 if missing */
@@ -32,7 +36,7 @@ static const struct {
 } layouts[] = {
     {CLI_FORM_QM_LIST,
      {{"VMID", "vmid", 10, NUMBER},
-      {"NAME", "name", -20, TEXT},
+      {"NAME", "name", -20, WORD},
       {"STATUS", "status", -10, VM_STATUS},
       {"MEM(MB)", "maxmem", -10, MIB},
       {"BOOTDISK(GB)", "maxdisk", 12, GIB},
@@ -113,9 +117,10 @@ static void cell_text(const struct column *column, json_object *row, struct atl_
     default:
         atl_buf_text(cell, text_of(row, column->key));
     }
+    const bool is_word = column->cell_format == WORD || column->cell_format == VM_STATUS;
     for (size_t i = 0; i < cell->length; i++)
-        if ((unsigned char)cell->data[i] < 0x20 || cell->data[i] == 0x7f)
-            cell->data[i] = ' ';
+        if ((unsigned char)cell->data[i] <= ' ' || cell->data[i] == 0x7f)
+            cell->data[i] = is_word ? '-' : ' ';
 }
 
 static void print_row(const struct column *columns, json_object *row, struct atl_buf *out)
@@ -145,8 +150,10 @@ static int needed_width(const struct column *column, json_object *list, size_t c
     return (int)longest;
 }
 
-static void print_rows(const struct column *layout, json_object *list, size_t width, struct atl_buf *out)
+static void print_rows(const struct column *layout, json_object *list,
+                       const struct cli_table_options *options, struct atl_buf *out)
 {
+    const size_t width = options->width;
     struct column columns[COLUMNS_MAX];
     memcpy(columns, layout, sizeof columns);
     size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
@@ -159,7 +166,8 @@ static void print_rows(const struct column *layout, json_object *list, size_t wi
         used += (size_t)abs(columns[shown].width) + (shown > 0);
     for (size_t i = 0; width > 0 && used > width && i < shown; i++)
         columns[i].width = (columns[i].width < 0 ? -1 : 1) * needed_width(&columns[i], list, count);
-    print_row(columns, NULL, out);
+    if (!options->has_no_header)
+        print_row(columns, NULL, out);
     for (size_t i = 0; i < count; i++)
         print_row(columns, json_object_array_get_idx(list, i), out);
 }
@@ -242,13 +250,107 @@ static void print_each(enum cli_form form, json_object *rows, struct atl_buf *ou
         json_object *row = json_object_array_get_idx(rows, i);
         if (form == CLI_FORM_PENDING)
             print_pending(row, out);
+        else if (form == CLI_FORM_CHILDREN)
+            atl_buf_printf(out, "%s        %s\n", text_of(row, "capabilities"), text_of(row, "name"));
         else
             atl_buf_printf(out, "%s %s\n", text_of(row, "type"), text_of(row, "status"));
     }
 }
 
-enum atl_code cli_form_print(enum cli_form form, const char *json, size_t width, struct atl_buf *out,
-                             struct atl_error *err)
+/* --- snapshots --- */
+
+struct tree {
+    json_object *rows;
+    bool *is_printed;
+    const struct cli_table_options *options;
+};
+
+/* The present state has no time, and comes last. */
+static int by_time(const void *a, const void *b)
+{
+    json_object *left = *(json_object *const *)a;
+    json_object *right = *(json_object *const *)b;
+    const uint64_t left_time = (uint64_t)json_object_get_int64(json_object_object_get(left, "snaptime")) - 1;
+    const uint64_t right_time =
+        (uint64_t)json_object_get_int64(json_object_object_get(right, "snaptime")) - 1;
+    if (left_time != right_time)
+        return left_time < right_time ? -1 : 1;
+    return strcmp(text_of(left, "name"), text_of(right, "name"));
+}
+
+static void print_snapshot(const struct tree *tree, size_t index, int depth, struct atl_buf *out)
+{
+    static const struct atl_field a_time = {.kind = ATL_KIND_INT, .unit = ATL_UNIT_TIME};
+    json_object *row = json_object_array_get_idx(tree->rows, index);
+    const char *description = text_of(row, "description");
+    ATL_BUF_AT_EXIT struct atl_buf time = {0};
+    cli_value_text(tree->options, &a_time, json_object_object_get(row, "snaptime"), &time);
+    atl_buf_printf(out, "%*s`-> %-*s %-23s ", depth, "",
+                   depth < SNAPSHOT_NAME_WIDTH ? SNAPSHOT_NAME_WIDTH - depth : 0, text_of(row, "name"),
+                   time.length > 0 ? time.data : "");
+    if (description[0] == '\0' || description[0] == '\n')
+        description = "no-description";
+    for (; *description != '\0' && *description != '\n'; description++)
+        atl_buf_char(out, (unsigned char)*description < ' ' || *description == 0x7f ? ' ' : *description);
+    atl_buf_char(out, '\n');
+    tree->is_printed[index] = true;
+    for (size_t i = 0; i < json_object_array_length(tree->rows); i++)
+        if (!tree->is_printed[i] &&
+            strcmp(text_of(json_object_array_get_idx(tree->rows, i), "parent"), text_of(row, "name")) == 0)
+            print_snapshot(tree, i, depth + 1, out);
+}
+
+static void print_snapshots(json_object *rows, const struct cli_table_options *options, struct atl_buf *out)
+{
+    if (!json_object_is_type(rows, json_type_array))
+        return;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const size_t count = json_object_array_length(rows);
+    const struct tree tree = {rows, atl_arena_array(&arena, bool, count + 1), options};
+    json_object_array_sort(rows, by_time);
+    for (size_t i = 0; i < count; i++)
+        if (text_of(json_object_array_get_idx(rows, i), "parent")[0] == '\0')
+            print_snapshot(&tree, i, 0, out);
+    for (size_t i = 0; i < count; i++) /* an edited file may name a parent that does not exist */
+        if (!tree.is_printed[i])
+            print_snapshot(&tree, i, 0, out);
+}
+
+/* --- other forms --- */
+
+/* `pveversion` of the node's status is "pve-manager/9.0.0/atoll-0.1.0". */
+static void print_version(json_object *status, bool is_verbose, struct atl_buf *out)
+{
+    const char *whole = text_of(status, "pveversion");
+    const char *kernel = text_of(json_object_object_get(status, "current-kernel"), "release");
+    const char *slash = strchr(whole, '/');
+    if (!is_verbose || slash == NULL) {
+        atl_buf_printf(out, "%s (running kernel: %s)\n", whole, kernel);
+        return;
+    }
+    const int length = (int)strcspn(slash + 1, "/");
+    const char *own = strstr(whole, "/atoll-");
+    atl_buf_printf(out, "proxmox-ve: %.*s (running kernel: %s)\npve-manager: %.*s (running version: %s)\n",
+                   length, slash + 1, kernel, length, slash + 1, slash + 1);
+    if (own != NULL)
+        atl_buf_printf(out, "atoll: %s\n", own + strlen("/atoll-"));
+}
+
+/* A command such as ping has an empty result, and prints nothing. */
+static void print_result(json_object *data, struct atl_buf *out)
+{
+    if (data != NULL && (!json_object_is_type(data, json_type_object) || json_object_object_length(data) > 0))
+        cli_data_json(data, out);
+}
+
+bool cli_form_has_text(enum cli_form form)
+{
+    return form != CLI_FORM_NONE && form != CLI_FORM_OVF && form != CLI_FORM_MONITOR &&
+           form != CLI_FORM_PRUNE && form != CLI_FORM_TOKEN;
+}
+
+enum atl_code cli_form_print(enum cli_form form, const char *json, const struct cli_table_options *options,
+                             struct atl_buf *out, struct atl_error *err)
 {
     json_object *data = json_tokener_parse(json);
     if (data == NULL && strcmp(json, "null") != 0)
@@ -258,7 +360,7 @@ enum atl_code cli_form_print(enum cli_form form, const char *json, size_t width,
         if (layouts[i].form == form)
             columns = layouts[i].columns;
     if (columns != NULL)
-        print_rows(columns, data, width, out);
+        print_rows(columns, data, options, out);
     else if (form == CLI_FORM_KEYS)
         print_keys(data, out);
     else if (form == CLI_FORM_STATUS)
@@ -267,6 +369,12 @@ enum atl_code cli_form_print(enum cli_form form, const char *json, size_t width,
         atl_buf_printf(out, "%s\n", text_of(data, "path"));
     else if (form == CLI_FORM_PVECM_STATUS)
         print_cluster(data, out);
+    else if (form == CLI_FORM_JSON || form == CLI_FORM_AGENT)
+        print_result(form == CLI_FORM_AGENT ? json_object_object_get(data, "result") : data, out);
+    else if (form == CLI_FORM_SNAPSHOTS)
+        print_snapshots(data, options, out);
+    else if (form == CLI_FORM_VERSION || form == CLI_FORM_VERSIONS)
+        print_version(data, form == CLI_FORM_VERSIONS, out);
     else
         print_each(form, data, out);
     (void)json_object_put(data);

@@ -23,11 +23,30 @@ enum cli_form {
     CLI_FORM_PATH,      /* only the path */
     CLI_FORM_IMPORT,    /* cli_import.c runs several calls and prints the result */
     CLI_FORM_EXEC,      /* cli_exec.c waits for the program and prints the result */
+    CLI_FORM_JSON,      /* indented JSON */
+    CLI_FORM_AGENT,     /* the same, for the `result` of the guest agent */
+    CLI_FORM_SNAPSHOTS, /* a tree */
+    CLI_FORM_VERSION,   /* "pve-manager/9.0.0/ID (running kernel: ...)" */
+    CLI_FORM_VERSIONS,  /* the same with --verbose */
+    CLI_FORM_CHILDREN,  /* "Dr--d        100"; see cli_children.h */
+    CLI_FORM_OVF,       /* cli_import_ovf.c supplies the parameters */
+    CLI_FORM_WAIT,      /* cli_vm.c runs these two */
+    CLI_FORM_MONITOR,
+    CLI_FORM_PRUNE, /* these two have the table of atoll, and options in cli_link.c */
+    CLI_FORM_TOKEN,
 };
 
-/* Appends the JSON text of an answer's data in that form. A list that is wider than the terminal
- * (width; 0 for a pipe) loses its padding. Errors: ATL_E_INVALID not JSON. */
-ATL_MUST_CHECK enum atl_code cli_form_print(enum cli_form form, const char *json, size_t width,
-                                            struct atl_buf *out, struct atl_error *err);
+/* Returns false if the answer is printed as the table of atoll. */
+bool cli_form_has_text(enum cli_form form);
+
+struct cli_table_options;
+
+/*
+ * Appends the JSON text of an answer's data in that form. A list that is wider than the terminal loses its
+ * padding. Errors: ATL_E_INVALID not JSON.
+ */
+ATL_MUST_CHECK enum atl_code cli_form_print(enum cli_form form, const char *json,
+                                            const struct cli_table_options *options, struct atl_buf *out,
+                                            struct atl_error *err);
 
 #endif

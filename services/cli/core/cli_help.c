@@ -42,7 +42,7 @@ static const char global_help[] =
     "  --token-file FILE  file with USER@REALM!NAME=SECRET, for --host (or ATOLL_TOKEN)\n"
     "  --cacert FILE      certificate authority to trust, for --host (ATOLL_CACERT)\n"
     "  --node NAME        node to run the command on\n"
-    "  --output FORM      table, json or json-pretty (default: table on a terminal, json in a pipe)\n"
+    "  --output FORM      table, json, json-pretty or yaml (default: table on a terminal, else json)\n"
     "  --no-follow        print the id of a task and do not wait for it\n"
     "  --help             show help for atoll, a noun or a command\n\n" TEXT_HELP "\n"
     "Exit codes: 0 success, 1 failure, 2 invalid parameters or not implemented,\n"

@@ -11,6 +11,7 @@ static const struct hint {
     {"", "VM is locked (suspended)",
      "the VM is hibernated: atoll vm start VMID resumes it; atoll vm unlock VMID discards its memory"},
     {"", "VM is locked", "wait for its task (atoll task list), or remove a stale lock: atoll vm unlock VMID"},
+    {"", "CT is locked (mounted)", "unmount it first: atoll ct unmount VMID"},
     {"", "CT is locked", "wait for its task (atoll task list), or remove a stale lock: atoll ct unlock VMID"},
     {"", "is running - destroy failed", "stop it first: atoll vm shutdown VMID, or atoll vm stop VMID"},
     {"", "- container is running", "stop it first: atoll ct shutdown VMID, or atoll ct stop VMID"},

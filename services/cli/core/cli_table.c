@@ -311,7 +311,8 @@ static void print_list(json_object *list, const struct atl_message *message,
         return;
     qsort(table.columns, table.count, sizeof table.columns[0], by_rank);
     fit_columns(&table, options->width);
-    print_row(&table, NULL, out);
+    if (!options->has_no_header)
+        print_row(&table, NULL, out);
     for (size_t i = 0; i < rows; i++)
         print_row(&table, json_object_array_get_idx(list, i), out);
     print_omission_note(&table, out);

@@ -120,7 +120,9 @@ static void scalar_text(const struct cli_table_options *options, const struct at
     enum atl_unit unit = field != NULL ? field->unit : ATL_UNIT_NUMBER;
     bool yes_or_no = json_object_is_type(value, json_type_boolean) ||
                      (field != NULL && field->kind == ATL_KIND_BOOL && is_number(value));
-    if (yes_or_no)
+    if (options->has_plain_numbers && !json_object_is_type(value, json_type_string))
+        atl_buf_text(out, json_object_get_string(value));
+    else if (yes_or_no)
         atl_buf_text(out, json_object_get_int(value) != 0 ? "yes" : "no");
     else if (is_number(value) && unit_text(options, unit, value, out))
         return;

@@ -2,7 +2,9 @@
 #include "atl_test.h"
 
 #include "core/cli_aliases.h"
-#include "core/cli_core.h"
+#include "core/cli_children.h"
+#include "core/cli_link.h"
+#include "core/cli_owner.h"
 
 static struct atl_arena arena;
 static struct cli_commands commands;
@@ -39,6 +41,39 @@ static char *translated(int argc, const char *const *argv)
         translated((int)ATL_COUNT(argv_) - 1, argv_);                                                        \
     })
 
+static struct cli_args args;
+
+/* Parses a line, split at its spaces, into args. Returns the command and its parameters, or the error. */
+static const char *parsed(const char *line)
+{
+    const char **argv = atl_arena_array(&arena, const char *, strlen(line));
+    int argc = 0;
+    struct cli_aliases words;
+    for (char *rest = atl_arena_strdup(&arena, line); rest != NULL;)
+        argv[argc++] = strsep(&rest, " ");
+    if (cli_aliases_translate(argc, argv, &arena, &words, &err) != ATL_OK)
+        return err.text;
+    if (words.help != NULL)
+        return "list of commands";
+    args = (struct cli_args){.is_link = words.is_link, .link = {.form = words.form, .names = words.names}};
+    if (cli_args_parse(&commands, words.argc, words.argv, &arena, &args, &err) != ATL_OK)
+        return err.text;
+    const char *text = args.command == NULL ? ""
+                                            : atl_arena_format(&arena, "%s%s %s", args.help ? "help of " : "",
+                                                               args.command->noun, args.command->verb);
+    for (size_t i = 0; i < args.count; i++)
+        text = atl_arena_format(&arena, "%s %s=%s", text, args.params[i].name, args.params[i].value);
+    for (size_t i = 0; i < args.program_count; i++)
+        text = atl_arena_format(&arena, "%s [%s]", text, args.program[i]);
+    return text;
+}
+
+static void check_lines(const char *const (*cases)[2], size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        assert_string_equal(parsed(cases[i][0]), cases[i][1]);
+}
+
 static void known_commands_are_translated(void **state)
 {
     (void)state;
@@ -66,58 +101,171 @@ static void under_its_own_name_nothing_changes(void **state)
 static void guest_storage_and_user_commands_are_translated(void **state)
 {
     (void)state;
-    char *set ATL_FREE_AT_EXIT = TRANSLATED("qm", "set", "100", "-memory", "2048", "--onboot=1");
-    assert_string_equal(set, "qemu set --vmid 100 --memory 2048 --onboot=1");
-    char *unlock ATL_FREE_AT_EXIT = TRANSLATED("qm", "unlock", "100");
-    assert_string_equal(unlock, "qemu unlock --vmid 100");
-    char *unlock_ct ATL_FREE_AT_EXIT = TRANSLATED("pct", "unlock", "101");
-    assert_string_equal(unlock_ct, "lxc unlock --vmid 101");
-    char *migrate ATL_FREE_AT_EXIT = TRANSLATED("qm", "migrate", "100", "n2", "--online");
-    assert_string_equal(migrate, "qemu migrate --vmid 100 --target n2 --online");
-    char *create ATL_FREE_AT_EXIT =
-        TRANSLATED("pct", "create", "101", "local:vztmpl/a.tar.gz", "--start", "1");
-    assert_string_equal(create, "lxc create --vmid 101 --ostemplate local:vztmpl/a.tar.gz --start 1");
-    char *import ATL_FREE_AT_EXIT = TRANSLATED("qm", "importdisk", "100", "a.img", "local", "-format", "raw");
-    assert_string_equal(import, "qemu set-task --vmid 100 --scsi30 local:0,import-from=a.img,format=raw");
-    char *get ATL_FREE_AT_EXIT =
-        TRANSLATED("pvesh", "get", "/nodes", "--output-format", "json", "--noborder", "1");
-    assert_string_equal(get, "api get /nodes --output json");
-    char *token ATL_FREE_AT_EXIT =
-        TRANSLATED("pveum", "user", "token", "add", "a@pve", "ci", "-privsep", "0");
-    assert_string_equal(token, "access create-token --userid a@pve --tokenid ci --privsep 0");
-    char *acl ATL_FREE_AT_EXIT =
-        TRANSLATED("pveum", "acl", "delete", "/vms", "--users", "a@pve", "--roles", "R");
-    assert_string_equal(acl, "access update-acl --delete 1 --path /vms --users a@pve --roles R");
-    char *singular ATL_FREE_AT_EXIT = TRANSLATED("pveum", "aclmod", "/", "-group", "ops", "-role", "R");
-    assert_string_equal(singular, "access update-acl --path / --groups ops --roles R");
-    char *exec ATL_FREE_AT_EXIT = TRANSLATED("qm", "guest", "exec", "100", "--", "ls", "-l");
-    assert_string_equal(exec, "qemu agent-exec --vmid 100 --command ls --command -l");
-    char *timed ATL_FREE_AT_EXIT = TRANSLATED("qm", "guest", "exec", "100", "-timeout", "5", "--pass-stdin",
-                                              "--synchronous=0", "--", "a", "--timeout", "x");
-    assert_string_equal(timed, "qemu agent-exec --vmid 100 --command a --command --timeout --command x");
+    static const char *const cases[][2] = {
+        {"qm set 100 -memory 2048 --onboot=1", "qemu set vmid=100 memory=2048 onboot=1"},
+        {"qm set 100 -description -cores -onboot -cores 2",
+         "qemu set vmid=100 description=-cores onboot=1 cores=2"},
+        {"pct unlock 101", "lxc unlock delete=lock vmid=101"},
+        {"qm migrate 100 --online n2", "qemu migrate vmid=100 online=1 target=n2"},
+        {"qm start 100 101", "unexpected argument '101'; options begin with --"},
+        {"pct create 101 s:t --start true", "lxc create vmid=101 ostemplate=s:t start=true"},
+        {"qm importdisk 100 a.img local -format raw",
+         "qemu set-task vmid=100 scsi30=local:0,import-from=a.img,format=raw"},
+        {"qm disk import --target-disk=sata1 100 a local",
+         "qemu set-task vmid=100 sata1=local:0,import-from=a"},
+        {"qm importdisk 100 a.img", "storage is missing; see --help"},
+        {"pvesh get cluster/resources/ --type vm --noborder 1", "cluster resources type=vm"},
+        {"pveum user token add a@pve ci -privsep 0", "access create-token userid=a@pve tokenid=ci privsep=0"},
+        {"pveum user token permissions a@pve ci", "access permissions userid=a@pve!ci"},
+        {"pveum aclmod / -group ops -role R -user a -token b",
+         "access update-acl path=/ groups=ops roles=R users=a tokens=b"},
+        {"qm guest exec 100 -timeout 5 --pass-stdin --synchronous=0 -- a --timeout x",
+         "qemu agent-exec vmid=100 command=a command=--timeout command=x"},
+        {"qm wait 100 --timeout soon", "--timeout needs a number of seconds, got 'soon'"},
+        {"pvesm prune-backups s --keep-last 2 --keep-daily=3 --dry-run",
+         "storage preview-prune storage=s prune-backups=keep-last=2,keep-daily=3"},
+        {"pvesm prune-backups s --dry-run 0", "storage prune storage=s"},
+        {"vzdump 100 101 --all 0 102", "backup create vmid=100 vmid=101 all=0 vmid=102"},
+        {"qm disk import --help", "help of qemu set-task"},
+        {"qm help set", "help of qemu set"},
+        {"qm disk --help", "list of commands"},
+        {"pveversion", "node status"},
+    };
+    check_lines(cases, ATL_COUNT(cases));
+}
+
+static void only_links_accept_unambiguous_prefixes(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"qm set 100 --sshkey k --core 2 --socket=1 -mem 64 --desc d --cpu host",
+         "qemu set vmid=100 sshkeys=k cores=2 sockets=1 memory=64 description=d cpu=host"},
+        {"pct destroy 200 -f", "lxc delete vmid=200 force=1"},
+        {"pct des --purge 200", "lxc delete purge=1 vmid=200"},
+        {"qm shut 100 --forcestop", "qemu shutdown vmid=100 forceStop=1"},
+        {"qm di res 100", "'qm disk res' is ambiguous: resize, rescan"},
+        {"qm move 100 scsi0 s", "qemu move-disk vmid=100 disk=scsi0 storage=s"},
+        {"qm set 100 --cpul 1 --ipc x", "option --ipc is ambiguous: --ipconfigN"},
+        {"qm set 100 --ciu x", "option --ciu is ambiguous: --ciupgrade, --ciuser"},
+        {"atoll vm set 100 --mem 64", "unknown option --mem; see atoll qemu set --help"},
+        {"atoll vm set 100 --noheader", "unknown option --noheader; see atoll qemu set --help"},
+    };
+    check_lines(cases, ATL_COUNT(cases));
+}
+
+static void the_words_of_a_container_program_stay_as_they_are(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"pct exec 101 -- a --help -h -- --host x", "lxc exec vmid=101 [a] [--help] [-h] [--] [--host] [x]"},
+        {"pct exec 101 --keep-env 0 bash -- -c x", "lxc exec vmid=101 keep-env=0 [bash] [-c] [x]"},
+        {"pct exec -- 101 ls -l", "lxc exec vmid=101 [ls] [-l]"},
+        {"atoll ct exec 101 --keep-env -- ls --output", "lxc exec vmid=101 keep-env=1 [ls] [--output]"},
+        {"pct exec 101 --", "the program is missing; write it after the id and --"},
+        {"atoll ct push 101 a /b --perms 600", "lxc push vmid=101 file=a destination=/b perms=600"},
+        {"atoll ct pull 101 /b a", "lxc pull vmid=101 path=/b destination=a"},
+    };
+    check_lines(cases, ATL_COUNT(cases));
+}
+
+static void the_options_of_a_link_select_the_format(void **state)
+{
+    (void)state;
+    static const char nodes[] = "[{\"node\":\"n1\",\"maxmem\":2048}]";
+    static const char *const cases[][3] = {
+        {"pvesh get /nodes --output-format=json", nodes, "[{\"node\":\"n1\",\"maxmem\":2048}]\n"},
+        {"pvesh get /nodes --noborder --noheader", nodes, "n1    2.0 KiB\n"},
+        {"pvesh get /nodes --noheader --human-readable 0", nodes, "n1      2048\n"},
+        {"pvesh get /nodes --quiet", nodes, ""},
+        {"pvesh get /nodes --output-f yaml",
+         "[{\"b\":[\"no\",\"1\",\"x: y\",\"a\\nb\",\"10.0.0.1\"],\"a\":{\"c\":\"d\",\"e\":[]}}]",
+         "---\n- a:\n    c: d\n    e: []\n  b:\n    - \"no\"\n    - \"1\"\n    - \"x: y\"\n    - \"a\\nb\"\n"
+         "    - 10.0.0.1\n"},
+        {"qm guest cmd 100 network-get-interfaces", "{\"result\":[{\"name\":\"lo\",\"a\":[1]}]}",
+         "[\n   {\n      \"a\" : [\n         1\n      ],\n      \"name\" : \"lo\"\n   }\n]\n"},
+        {"qm agent 100 get-time --output-format json", "{\"result\":5}", "5\n"},
+        {"qm agent 100 ping", "{\"result\":{}}", ""},
+        {"qm list --noheader", "[{\"vmid\":302,\"name\":\"VM 302\",\"status\":\"stopped\"}]",
+         "       302 VM-302               stopped    0                  0.00 0         \n"},
+        {"qm listsnapshot 100",
+         "[{\"name\":\"current\",\"parent\":\"a\",\"description\":\"You are here!\"},"
+         "{\"name\":\"b\",\"parent\":\"a\",\"snaptime\":60,\"description\":\"one\\ntwo\"},"
+         "{\"name\":\"a\",\"snaptime\":1,\"description\":\"\"}]",
+         "`-> a                            1970-01-01 00:00:01     no-description\n"
+         " `-> b                           1970-01-01 00:01:00     one\n"
+         " `-> current                                             You are here!\n"},
+        {"pveversion -v",
+         "{\"pveversion\":\"pve-manager/9.0.0/atoll-1\",\"current-kernel\":{\"release\":\"6\"}}",
+         "proxmox-ve: 9.0.0 (running kernel: 6)\npve-manager: 9.0.0 (running version: 9.0.0/atoll-1)\natoll: "
+         "1\n"},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_BUF_AT_EXIT struct atl_buf text = {0};
+        assert_ptr_not_equal(parsed(cases[i][0]), err.text);
+        assert_atl_ok(cli_answer_text(&args, cases[i][1], false, (struct cli_table_options){0}, &text, &err),
+                      &err);
+        assert_string_equal(text.length > 0 ? text.data : "", cases[i][2]);
+    }
+}
+
+static void ls_lists_fixed_children_and_objects(void **state)
+{
+    (void)state;
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    assert_false(cli_children_need_rows(&commands, "/nodes/n1/lxc/101"));
+    assert_atl_ok(cli_children_list(&commands, "/nodes/n1/lxc/101", NULL, &json, &err), &err);
+    assert_non_null(strstr(json.data, "{\"capabilities\":\"-rw--\",\"name\":\"config\"}"));
+    atl_buf_reset(&json);
+    assert_true(cli_children_need_rows(&commands, "/nodes/n1/lxc"));
+    assert_atl_ok(
+        cli_children_list(&commands, "/nodes/n1/lxc", "[{\"name\":\"a\",\"vmid\":101}]", &json, &err), &err);
+    assert_string_equal(json.data, "[{\"capabilities\":\"Dr--d\",\"name\":\"101\"}]");
+    assert_int_equal(cli_children_list(&commands, "/version", NULL, &json, &err), ATL_E_ABSENT);
+}
+
+static void owners_and_modes_are_read_strictly(void **state)
+{
+    (void)state;
+    static const char accounts[] = "wwwx:x:1:1\nbad:x\nwww:x:33:34::/:\n";
+    static const char *const bad_modes[] = {"", "8", "rwx", "-1", "10000", "0x"};
+    uint32_t value = 0;
+    assert_true(cli_id_from_text("www", accounts, &value) && value == 33);
+    assert_false(cli_id_from_text("bad", accounts, &value) ||
+                 cli_id_from_text("4294967295", accounts, &value));
+    assert_true(cli_mode_from_text("4755", &value, NULL) == ATL_OK && value == 04755);
+    assert_true(cli_mode_from_text("0x1a4", &value, NULL) == ATL_OK && value == 0644);
+    for (size_t i = 0; i < ATL_COUNT(bad_modes); i++)
+        assert_int_equal(cli_mode_from_text(bad_modes[i], &value, NULL), ATL_E_INVALID);
+}
+
+static void the_columns_of_the_help_stay_apart(void **state)
+{
+    (void)state;
+    for (size_t i = 0; cli_aliases_program(i) != NULL; i++) {
+        ATL_BUF_AT_EXIT struct atl_buf help = {0};
+        cli_aliases_help(cli_aliases_program(i), &help);
+        for (const char *at = help.data; (at = strstr(at + 1, "atoll ")) != NULL;)
+            assert_int_equal(at[-1], ' ');
+    }
 }
 
 static void a_link_accepts_a_password_as_an_argument(void **state)
 {
     (void)state;
-    struct cli_aliases words;
-    struct cli_args *args = atl_arena_new(&arena, struct cli_args);
-    const char *const argv[] = {"pveum", "user", "add", "a@pve", "--password", "a secret"};
-    assert_atl_ok(cli_aliases_translate(6, argv, &arena, &words, &err), &err);
-    args->is_link = words.is_link;
-    assert_atl_ok(cli_args_parse(&commands, words.argc, words.argv, &arena, args, &err), &err);
-    assert_string_equal(args->params[1].value, "a secret");
+    assert_string_equal(parsed("pveum user add a@pve --password secret"),
+                        "access create-user userid=a@pve password=secret");
 }
 
 static void a_missing_command_is_refused_with_advice(void **state)
 {
     (void)state;
     struct cli_aliases words;
-    static const char *const known[][2] = {{"qm", "vncproxy"}};
+    static const char *const known[][3] = {{"qm", "vncproxy", "atoll vm vncproxy"},
+                                           {"pvecm", "updatecerts", "atoll cluster check"}};
     for (size_t i = 0; i < ATL_COUNT(known); i++) {
         const char *const argv[] = {known[i][0], known[i][1], "100"};
         assert_int_equal(cli_aliases_translate(3, argv, &arena, &words, &err), ATL_E_UNIMPLEMENTED);
-        assert_non_null(strstr(err.text, "atoll vm vncproxy"));
+        assert_non_null(strstr(err.text, known[i][2]));
     }
 }
 
@@ -170,7 +318,8 @@ static void answers_have_the_format_that_scripts_expect(void **state)
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
-        assert_atl_ok(cli_form_print(cases[i].form, cases[i].json, 0, &text, &err), &err);
+        assert_atl_ok(
+            cli_form_print(cases[i].form, cases[i].json, &(struct cli_table_options){0}, &text, &err), &err);
         assert_string_equal(text.data, cases[i].text);
     }
 }
@@ -239,6 +388,12 @@ int main(void)
         cmocka_unit_test(known_commands_are_translated),
         cmocka_unit_test(under_its_own_name_nothing_changes),
         cmocka_unit_test(guest_storage_and_user_commands_are_translated),
+        cmocka_unit_test(only_links_accept_unambiguous_prefixes),
+        cmocka_unit_test(the_words_of_a_container_program_stay_as_they_are),
+        cmocka_unit_test(the_options_of_a_link_select_the_format),
+        cmocka_unit_test(ls_lists_fixed_children_and_objects),
+        cmocka_unit_test(owners_and_modes_are_read_strictly),
+        cmocka_unit_test(the_columns_of_the_help_stay_apart),
         cmocka_unit_test(a_link_accepts_a_password_as_an_argument),
         cmocka_unit_test(a_missing_command_is_refused_with_advice),
         cmocka_unit_test(answers_have_the_format_that_scripts_expect),

@@ -1,0 +1,175 @@
+/* `atoll ct exec`, and `atoll ct enter` in a pipe: this process becomes lxc-attach. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "atoll/local/v1/local.atl.h"
+#include "cli.h"
+#include "io/fs.h"
+#include "io/process.h"
+#include "io/wait.h"
+#include "pure/number.h"
+
+enum { STREAMS = 3, ATTACH_LIMIT_S = 10, SIGNAL_EXIT_BASE = 128 };
+
+int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err)
+{
+    const char *pid_text = cli_json_text(entrance, "pid", arena);
+    const char *started_text = cli_json_text(entrance, "started", arena);
+    uint64_t pid = 0;
+    uint64_t started = 0;
+    if (pid_text == NULL || started_text == NULL || !atl_uint_from_text(pid_text, &pid) ||
+        !atl_uint_from_text(started_text, &started)) {
+        (void)atl_fail(err, ATL_E_IO, NULL, "the answer names no process");
+        return -1;
+    }
+    ATL_CLOSE_AT_EXIT int fd = open(atl_arena_format(arena, "/proc/%" PRIu64, pid), O_PATH | O_CLOEXEC);
+    if (fd >= 0 && atl_process_started((pid_t)pid) == started)
+        return ATL_STEAL_FD(fd);
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "the container has stopped, or this command runs outside the namespaces of the node");
+    /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
+    return -1;
+}
+
+/* The PATH of a host may lack /bin, which some containers need. */
+static void extend_path(struct atl_arena *arena)
+{
+    static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
+                                          "/usr/bin",        "/sbin",          "/bin"};
+    const char *given = getenv("PATH");
+    const char *path = given != NULL ? given : "";
+    for (size_t i = 0; i < ATL_COUNT(folders); i++)
+        if (strstr(atl_arena_format(arena, ":%s:", path), atl_arena_format(arena, ":%s:", folders[i])) ==
+            NULL)
+            path = atl_arena_format(arena, "%s%s%s", path, path[0] != '\0' ? ":" : "", folders[i]);
+    (void)setenv("PATH", path, 1); /* fails only without memory */
+}
+
+/* The variables of Atoll may hold a token or a password. */
+static char **filter_environment(struct atl_arena *arena)
+{
+    size_t count = 0;
+    while (environ[count] != NULL)
+        count++;
+    char **kept = atl_arena_array(arena, char *, count + 1);
+    for (size_t i = 0, used = 0; i < count; i++)
+        if (strncmp(environ[i], "ATOLL_", strlen("ATOLL_")) != 0)
+            kept[used++] = environ[i];
+    return kept;
+}
+
+/* --- the standard streams --- */
+
+/* Otherwise an unprivileged container could not open /dev/stdout. Only its holders reach such a pipe. */
+static void share_pipes(void)
+{
+    struct statfs system;
+    for (int fd = 0; fd < STREAMS; fd++)
+        if (fstatfs(fd, &system) == 0 && system.f_type == PIPEFS_MAGIC)
+            (void)fchmod(fd, 0666);
+}
+
+static void restore_files(const struct stat before[STREAMS])
+{
+    for (int fd = 0; fd < STREAMS; fd++) {
+        struct stat now;
+        if (!S_ISREG(before[fd].st_mode) || fstat(fd, &now) != 0 || (now.st_mode & 0777) != 0700)
+            continue;
+        if (now.st_uid != before[fd].st_uid)
+            (void)!fchown(fd, before[fd].st_uid, (gid_t)-1);
+        if (now.st_mode != before[fd].st_mode)
+            (void)fchmod(fd, before[fd].st_mode & 07777);
+    }
+}
+
+/*
+ * For a privileged container, lxc-attach gives redirected files the owner root and the mode 0700. With such
+ * files, this function returns in a child. The parent undoes the change, and exits with the child's code.
+ */
+static bool guard_files(void)
+{
+    struct stat before[STREAMS] = {0};
+    bool has_files = false;
+    for (int fd = 0; fd < STREAMS; fd++)
+        has_files |= fstat(fd, &before[fd]) == 0 && S_ISREG(before[fd].st_mode);
+    if (!has_files)
+        return true;
+    (void)signal(SIGCHLD, SIG_DFL);
+    const pid_t pid = fork();
+    if (pid <= 0)
+        return pid == 0 && prctl(PR_SET_PDEATHSIG, SIGTERM) == 0;
+    struct atl_wait wait = atl_wait_begin(ATTACH_LIMIT_S * ATL_SECOND, 5 * ATL_MS);
+    int status = 0;
+    for (pid_t ended = 0; ended == 0 || (ended < 0 && errno == EINTR); restore_files(before))
+        ended = waitpid(pid, &status, atl_wait_pause(&wait) ? WNOHANG : 0);
+    _exit(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_EXIT_BASE + WTERMSIG(status));
+}
+
+/* --- commands --- */
+
+/* Without a program, lxc-attach runs root's shell. Returns only after a failure. */
+static enum atl_code attach_container(const struct cli_args *args, const char *entrance,
+                                      bool keeps_environment, struct atl_arena *arena, struct atl_error *err)
+{
+    const char *const place[] = {"lxc-attach", "-P", cli_json_text(entrance, "lxc_path", arena), "-n",
+                                 cli_args_value(args, "vmid")};
+    static const char *const clean[] = {"--clear-env", "--keep-var", "TERM", "--set-var", "HOME=/root"};
+    char **argv =
+        atl_arena_array(arena, char *, ATL_COUNT(place) + ATL_COUNT(clean) + args->program_count + 2);
+    size_t count = 0;
+    for (size_t i = 0; i < ATL_COUNT(place); i++)
+        argv[count++] = atl_arena_strdup(arena, place[i] != NULL ? place[i] : "");
+    for (size_t i = 0; !keeps_environment && i < ATL_COUNT(clean); i++)
+        argv[count++] = atl_arena_strdup(arena, clean[i]);
+    argv[count++] = atl_arena_strdup(arena, "--");
+    for (size_t i = 0; i < args->program_count; i++)
+        argv[count++] = atl_arena_strdup(arena, args->program[i]);
+    extend_path(arena);
+    (void)signal(SIGPIPE, SIG_DFL);
+    /* An inherited descriptor of a folder would lead the container to the files of the host. */
+    (void)syscall(SYS_close_range, 3U, ~0U, CLOSE_RANGE_CLOEXEC);
+    share_pipes();
+    char **environment = filter_environment(arena);
+    if (guard_files())
+        (void)execvpe(argv[0], argv, environment);
+    return atl_fail(err, ATL_E_IO, NULL, "cannot run lxc-attach: %s", strerror(errno));
+}
+
+enum atl_code cli_container_exec(const struct cli_args *args, const char *entrance, struct atl_arena *arena,
+                                 struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(entrance, arena, err);
+    const char *option = cli_args_value(args, "keep-env");
+    bool keeps = true;
+    if (init < 0)
+        return err->code;
+    if (option != NULL)
+        (void)atl_bool_from_text(option, &keeps); /* the call has checked it */
+    return attach_container(args, entrance, keeps, arena, err);
+}
+
+enum atl_code cli_container_run_shell(const struct cli_args *args, const struct cli_transport *local,
+                                      struct atl_arena *arena, struct atl_error *err)
+{
+    const struct atl_param vmid = {"vmid", cli_args_value(args, "vmid")};
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    struct atl_errors errors = {0};
+    struct atl_error error = {0};
+    if (local->call(local->self, &atl_rpc_local_v1_Lxc_Exec, &vmid, 1, &json, &errors, &error) != ATL_OK)
+        return ATL_OK;
+    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(json.data, arena, &error);
+    if (init < 0)
+        return ATL_OK;
+    (void)!chdir("/root"); /* lxc-attach keeps the working folder if the container has it */
+    return attach_container(args, json.data, false, arena, err);
+}

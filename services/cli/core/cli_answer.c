@@ -1,0 +1,46 @@
+/* Chooses the format of an answer. */
+#include "core/cli_core.h"
+#include "core/cli_data.h"
+#include "core/cli_link.h"
+
+static void add_data(const struct cli_args *args, json_object *data, const char *json, struct atl_buf *out)
+{
+    if (args->output == CLI_OUTPUT_YAML) {
+        cli_data_yaml(data, out);
+        return;
+    }
+    const bool is_pretty = args->output == CLI_OUTPUT_JSON_PRETTY && data != NULL;
+    if (is_pretty && args->is_link) {
+        cli_data_json(data, out);
+        return;
+    }
+    const int style = JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE;
+    atl_buf_printf(out, "%s\n", is_pretty ? json_object_to_json_string_ext(data, style) : json);
+}
+
+/* A link such as qm prints the format of the original tool, in a pipe too. */
+enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
+                              struct cli_table_options options, struct atl_buf *out, struct atl_error *err)
+{
+    const enum cli_form form = args->link.form;
+    const bool is_auto = args->output == CLI_OUTPUT_AUTO;
+    if (cli_link_flag(args, "quiet", false))
+        return ATL_OK;
+    options.has_no_header = cli_link_flag(args, "noheader", false);
+    options.has_plain_numbers = !cli_link_flag(args, "human-readable", true);
+    if (cli_form_has_text(form) &&
+        (is_auto || (form == CLI_FORM_CHILDREN && args->output == CLI_OUTPUT_TABLE)))
+        return cli_form_print(form, json, &options, out, err);
+    if (args->output == CLI_OUTPUT_TABLE || (is_auto && (is_terminal || args->is_link)))
+        return cli_table(json, args->command->rpc->output, &options, out, err);
+    const bool needs_data = form == CLI_FORM_AGENT || (!is_auto && args->output != CLI_OUTPUT_JSON);
+    json_object *data = needs_data ? json_tokener_parse(json) : NULL;
+    if (form == CLI_FORM_AGENT) {
+        json_object *result = json_object_object_get(data, "result");
+        add_data(args, result, json_object_to_json_string_ext(result, JSON_C_TO_STRING_NOSLASHESCAPE), out);
+    } else {
+        add_data(args, data, json, out);
+    }
+    (void)json_object_put(data);
+    return ATL_OK;
+}
