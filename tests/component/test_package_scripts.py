@@ -69,7 +69,8 @@ class Scripts(unittest.TestCase):
         settings = self.folder / "etc/lxc/lxc.conf"
         self.shell(f"mkdir -p etc/lxc; printf 'a = b' >etc/lxc/lxc.conf; {run} add /run/x; {run} add /run/x")
         self.assertRegex(settings.read_text(), r"^a = b\n#.*\nlxc.lxcpath = /run/x\n$")
-        self.assertIn("-P /run/x", self.shell(f"{run} remove; mkdir -p var/lib/lxc/c; touch var/lib/lxc/c/config; {run} add /run/x"))
+        self.shell(f"{run} remove; mkdir -p var/lib/lxc/c; touch var/lib/lxc/c/config")
+        self.assertIn("-P /run/x", self.shell(f"{run} add /run/x"))
         self.assertEqual(settings.read_text(), "a = b\n")
 
     def test_the_node_keeps_its_first_name(self) -> None:

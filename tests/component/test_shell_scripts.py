@@ -194,7 +194,8 @@ class Volumes(unittest.TestCase):
 
 class Others(unittest.TestCase):
     def test_version_paths_and_help(self) -> None:
-        self.assertRegex(output("pveversion"), rf"^pve-manager/9\.0\.0/\S+ \(running kernel: {re.escape(os.uname().release)}\)\n$")
+        kernel = re.escape(os.uname().release)
+        self.assertRegex(output("pveversion"), rf"^pve-manager/9\.0\.0/\S+ \(running kernel: {kernel}\)\n$")
         for script in ("pvesm path local:vztmpl/new.tar.zst", with_token("pvesm path local:vztmpl/new.tar.zst")):
             self.assertRegex(output(script), r"^/\S+/template/cache/new\.tar\.zst\n$")
         self.assertIn("nowhere", error("pvesm path nowhere:vztmpl/new.tar.zst", 5))

@@ -29,15 +29,16 @@ static const char *read_name(struct reader *r)
 /* Replaces the five predefined entities, and keeps all others as text. */
 static const char *decode_text(const char *text, size_t length, struct atl_arena *arena)
 {
-    static const char *const entities[] = {"<&lt;", ">&gt;", "&&amp;", "\"&quot;", "'&apos;"};
+    static const char *const entities[] = {"&lt;", "&gt;", "&amp;", "&quot;", "&apos;"};
+    static const char characters[] = "<>&\"'";
     char *copy = atl_arena_strndup(arena, text, length);
     char *to = copy;
     for (const char *from = copy; *from != '\0';) {
         size_t i = 0;
-        while (i < ATL_COUNT(entities) && strncmp(from, entities[i] + 1, strlen(entities[i] + 1)) != 0)
+        while (i < ATL_COUNT(entities) && strncmp(from, entities[i], strlen(entities[i])) != 0)
             i++;
-        const char c = i < ATL_COUNT(entities) ? entities[i][0] : *from;
-        from += i < ATL_COUNT(entities) ? strlen(entities[i] + 1) : 1;
+        const char c = i < ATL_COUNT(entities) ? characters[i] : *from;
+        from += i < ATL_COUNT(entities) ? strlen(entities[i]) : 1;
         *to++ = c;
     }
     *to = '\0';

@@ -52,12 +52,12 @@ static void rpc_exec(struct atl_request *request, const ProtobufCMessage *input,
 
 static void rpc_push(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    reply_entrance(user, request, ((const Atoll__Local__V1__PushRequest *)input)->vmid, false);
+    reply_entrance(user, request, ((const Atoll__Local__V1__PushFileRequest *)input)->vmid, false);
 }
 
 static void rpc_pull(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    reply_entrance(user, request, ((const Atoll__Local__V1__PullRequest *)input)->vmid, false);
+    reply_entrance(user, request, ((const Atoll__Local__V1__PullFileRequest *)input)->vmid, false);
 }
 
 /* --- tasks --- */
