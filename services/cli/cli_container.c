@@ -34,6 +34,7 @@ int cli_container_open_init(const char *entrance, struct atl_arena *arena, struc
     }
     ATL_CLOSE_AT_EXIT int fd = open(atl_arena_format(arena, "/proc/%" PRIu64, pid), O_PATH | O_CLOEXEC);
     if (fd >= 0 && atl_process_started((pid_t)pid) == started)
+        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return ATL_STEAL_FD(fd);
     (void)atl_fail(err, ATL_E_STATE, NULL,
                    "the container has stopped, or this command runs outside the namespaces of the node");

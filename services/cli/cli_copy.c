@@ -170,7 +170,7 @@ ATL_NORETURN static void run_child(struct copy *copy, int init, int channel)
     } else {
         answer.message.msg_controllen = 0;
     }
-    _exit(sendmsg(channel, &answer.message, MSG_NOSIGNAL) < 0);
+    _exit(sendmsg(channel, &answer.message, MSG_NOSIGNAL) < 0 ? 1 : 0);
 }
 
 /* --- the parent --- */
@@ -207,9 +207,11 @@ static enum atl_code open_host_source(const struct copy *copy, int *ret_fd, stru
     if (fd < 0 || fstat(fd, &info) != 0)
         return fail_file("read", copy->source, err);
     if (S_ISDIR(info.st_mode))
+        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return atl_fail(err, ATL_E_INVALID, "file", "'%s' is a folder; pipe tar into 'pct exec' to copy it",
                         copy->source);
     *ret_fd = ATL_STEAL_FD(fd);
+    /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
     return ATL_OK;
 }
 
@@ -222,6 +224,7 @@ static enum atl_code open_host_destination(struct copy *copy, int *ret_fd, struc
         copy->uid = user->pw_uid;
     }
     if (copy->group != NULL && !cli_id_from_text(copy->group, NULL, &copy->gid)) {
+        /* cppcheck-suppress getgrnamCalled ; no other thread looks up a group */
         const struct group *group = getgrnam(copy->group);
         if (group == NULL)
             return atl_fail(err, ATL_E_INVALID, "group", "--group: this node has no group '%s'", copy->group);

@@ -19,15 +19,6 @@ struct import {
     struct atl_param *drive; /* for example "scsi30" and its value */
 };
 
-static struct atl_param *param_of(struct cli_args *args, const char *name)
-{
-    for (size_t i = 0; i < args->count; i++)
-        if (name != NULL ? strcmp(args->params[i].name, name) == 0
-                         : strstr(args->params[i].value, from) != NULL)
-            return &args->params[i];
-    return NULL;
-}
-
 /* The agent does not know the user's working folder. */
 static enum atl_code resolve_source_path(struct import *import, struct atl_error *err)
 {
@@ -122,15 +113,15 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
     json_object *config = NULL;
+    const size_t drive = args->count - 1; /* cli_link_finish() has added it last */
     enum atl_code code = cli_node_add(args, transport, arena, err);
     if (code != ATL_OK)
         return code;
     struct import import = {.transport = transport,
                             .arena = arena,
-                            .node = param_of(args, "node")->value,
-                            .vmid = param_of(args, "vmid")->value,
-                            .drive = param_of(args, NULL)};
-    atl_assert(import.drive != NULL);
+                            .node = cli_args_value(args, "node"),
+                            .vmid = cli_args_value(args, "vmid"),
+                            .drive = &args->params[drive]};
     bool is_temporary = cli_link_value(args, "target-disk") == NULL;
     code = resolve_source_path(&import, err);
     if (code == ATL_OK && is_temporary)

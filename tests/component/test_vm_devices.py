@@ -166,6 +166,7 @@ class Devices(unittest.TestCase):
         pid = result.pop("pid")
         self.assertLessEqual({"exited": 1, "exitcode": 3, "out-data": "in"}.items(), result.items())
         self.assertEqual(qm("exec-status", "--pid", str(pid), "--output-format", "json"), result)
+        self.assertIn("host-name", qm("cmd", "get-host-name"))
         for option in (("--synchronous", "0"), ("--timeout", "1")):
             self.assertEqual(list(qm("exec", *option, "--", "/bin/sleep", "1000")), ["pid"])
         self.refused(500, "pid", self.rest.get, self.agent("exec-status"), pid=99999)

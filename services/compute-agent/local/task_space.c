@@ -47,11 +47,16 @@ static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Loc
     return ATL_OK;
 }
 
+static bool trim_tree(int tree, struct fstrim_range *range)
+{
+    ATL_CLOSE_AT_EXIT int fd = openat(tree, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && ioctl(fd, FITRIM, range) == 0;
+}
+
 /* Trimming a folder would trim the whole file system of the host. */
 static enum atl_code trim_volume(struct compute_ct_task *worker, const struct compute_ct_mount *mount,
                                  int tree, struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int fd = openat(tree, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct fstrim_range range = {.len = UINT64_MAX};
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     enum atl_code code = mount->bind
@@ -64,7 +69,7 @@ static enum atl_code trim_volume(struct compute_ct_task *worker, const struct co
         atl_task_log(worker->task, "%s: skipped, because it is not a writable image", mount->target);
         return ATL_OK;
     }
-    if (fd < 0 || ioctl(fd, FITRIM, &range) != 0)
+    if (!trim_tree(tree, &range))
         return atl_fail(err, ATL_E_IO, NULL, "cannot trim %s: %s", mount->slot, strerror(errno));
     atl_task_log(worker->task, "%s: %" PRIu64 " MiB (%" PRIu64 " bytes) trimmed", mount->target,
                  (uint64_t)range.len >> 20, (uint64_t)range.len);

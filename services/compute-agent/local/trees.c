@@ -19,6 +19,7 @@ enum atl_code compute_local_visit(pid_t pid, uint64_t started, compute_local_vis
     ATL_CLOSE_AT_EXIT int home = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     ATL_CLOSE_AT_EXIT int other = open(path, O_RDONLY | O_CLOEXEC);
     if (other < 0 || (pid != 0 && atl_process_started(pid) != started))
+        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return atl_fail(err, ATL_E_STATE, NULL,
                         "process %d has ended, or is outside the pid namespace of compute-agent", pid);
     /* A thread can change its namespace only if it shares its root with no other. */
