@@ -9,6 +9,7 @@ endfunction()
 
 atl_script_test(gate node gate/test_node.py 1800)
 atl_script_test(gate cluster gate/test_cluster.py 1800)
+atl_script_test(gate life life/test_whole_life.py 1800)
 atl_script_test(component contain harness/test_contain.py 600)
 atl_script_test(api gateway api/test_gateway.py 600 ALONE)
 atl_script_test(api gateway_site api/test_gateway_site.py 180 ALONE)

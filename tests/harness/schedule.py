@@ -6,7 +6,7 @@ from typing import NamedTuple
 QUICK_LEVELS = ("unit", "purity", "scenario")
 NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component", "testbed", "debian13", "lab")
 # They assert no time. The longest ones come first, because two run at once.
-GATE_TESTS = ("gate.cluster", "gate.node", "component.bad_input", "component.access", "component.rights",
+GATE_TESTS = ("gate.life", "gate.cluster", "gate.node", "component.bad_input", "component.access", "component.rights",
               "component.gateway_power", "docs.words", "api.gateway_static", "sim.scenarios", "component.contain")
 # Seconds for each step of the gate, on a new machine with two cores. They leave five of its 25 minutes free.
 GATE_BUDGET_S = {"packages": 120, "builds": 420, "checks": 180, "unit": 120, "nodes": 360}

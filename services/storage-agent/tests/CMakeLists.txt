@@ -1,6 +1,7 @@
 atl_unit_test(test_storage_volume test_storage_volume.c LIBS storage_agent_core)
 atl_unit_test(test_storage_config test_storage_config.c LIBS storage_agent_core)
 atl_unit_test(test_storage_chunk test_storage_chunk.c LIBS storage_agent_core)
+atl_unit_test(test_storage_remains test_storage_remains.c LIBS storage_agent_core)
 atl_unit_test(test_storage_dir test_storage_dir.c LIBS storage_agent_drivers LABEL component)
 atl_unit_test(test_storage_service test_storage_service.c LIBS atl_store_client atl_proto LABEL component TIMEOUT 180)
 atl_unit_test(test_storage_move test_storage_move.c LIBS storage_agent_core atl_store_client atl_stream LABEL component TIMEOUT 180)

@@ -1,0 +1,69 @@
+/* Retired ids, and the user that a tool runs as. */
+#include "atl_test.h"
+
+#include "core/remains.h"
+#include "core/tool_user.h"
+
+enum { NOW = 1790000000, DAY = 24 * 3600, AGENT = 990, QEMU = 64055 };
+
+static void a_record_stays_while_anything_has_the_id(void **state)
+{
+    (void)state;
+    struct atl_arena arena = {0};
+    const struct atl_retired present =
+        atl_retired_read("time: 100\nowners: anna@pve\nstorages: vault\n", &arena);
+    struct storage_remains remains = {.is_complete = true};
+    assert_null(storage_remains_record(&remains, &present, NOW, &arena));
+
+    remains.has_job = true;
+    assert_non_null(storage_remains_record(&remains, &present, NOW, &arena));
+
+    /* A node that does not answer may hold the backups. */
+    remains = (struct storage_remains){0};
+    assert_string_equal(atl_retired_write(storage_remains_record(&remains, &present, NOW, &arena), &arena),
+                        atl_retired_write(&present, &arena));
+
+    /* With a new guest, the record lasts as long as a backup of the former one. */
+    remains = (struct storage_remains){
+        .is_complete = true, .has_guest = true, .has_backups = true, .oldest_backup = 100};
+    assert_non_null(storage_remains_record(&remains, &present, NOW, &arena));
+    remains.oldest_backup = 101;
+    assert_null(storage_remains_record(&remains, &present, NOW, &arena));
+    atl_arena_done(&arena);
+}
+
+static void a_new_volume_does_not_retire_its_id(void **state)
+{
+    (void)state;
+    struct atl_arena arena = {0};
+    struct storage_remains remains = {.is_complete = true, .newest_volume = NOW - 60};
+    assert_null(storage_remains_record(&remains, NULL, NOW, &arena));
+    remains.newest_volume = NOW - 2 * DAY;
+    assert_non_null(storage_remains_record(&remains, NULL, NOW, &arena));
+    atl_arena_done(&arena);
+}
+
+static void a_tool_overrides_modes_only_for_files_of_root(void **state)
+{
+    (void)state;
+    uint32_t uid = 0;
+    struct storage_tool_file files[] = {{.uid = QEMU, .mode = 0644},
+                                        {.uid = AGENT, .mode = 0660, .is_written = true}};
+    assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_AS_AGENT);
+    files[0].mode = 0600;
+    assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_AS_USER);
+    assert_int_equal(uid, QEMU);
+    files[0].uid = 0;
+    assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_OVERRIDING);
+    assert_int_equal(uid, AGENT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_record_stays_while_anything_has_the_id),
+        cmocka_unit_test(a_new_volume_does_not_retire_its_id),
+        cmocka_unit_test(a_tool_overrides_modes_only_for_files_of_root),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
