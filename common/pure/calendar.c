@@ -200,19 +200,25 @@ enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_cale
     return code;
 }
 
-/* day: since 1970. The computation counts in eras of 400 years that begin on 1 March. */
-static bool matches_day(const struct atl_calendar *calendar, int64_t day)
+/* The computation counts in eras of 400 years that begin on 1 March. */
+struct atl_date atl_calendar_date(int64_t day)
 {
     int64_t shifted = day + 719468;
     int64_t of_era = shifted % 146097;
     int64_t year_of_era = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
     int64_t of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     int64_t since_march = (5 * of_year + 2) / 153;
-    int64_t year = shifted / 146097 * 400 + year_of_era + (since_march >= 10);
-    return has_bit(&calendar->weekdays, (day + 3) % 7) &&
-           has_bit(&calendar->months, (since_march + 2) % 12) &&
-           has_bit(&calendar->days, of_year - (153 * since_march + 2) / 5) &&
-           has_bit(calendar->years, year - ATL_CALENDAR_YEAR_MIN);
+    return (struct atl_date){.year = (int)(shifted / 146097 * 400 + year_of_era + (since_march >= 10)),
+                             .month = (int)((since_march + 2) % 12 + 1),
+                             .day = (int)(of_year - (153 * since_march + 2) / 5 + 1)};
+}
+
+static bool matches_day(const struct atl_calendar *calendar, int64_t day)
+{
+    const struct atl_date date = atl_calendar_date(day);
+    return has_bit(&calendar->weekdays, (day + 3) % 7) && has_bit(&calendar->months, date.month - 1) &&
+           has_bit(&calendar->days, date.day - 1) &&
+           has_bit(calendar->years, date.year - ATL_CALENDAR_YEAR_MIN);
 }
 
 /* Returns the first matching clock reading later than `after`, or -1. */

@@ -25,6 +25,15 @@ struct atl_calendar {
 ATL_MUST_CHECK enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_calendar,
                                                 struct atl_error *err);
 
+struct atl_date {
+    int year;
+    int month; /* 1 to 12 */
+    int day;   /* 1 to 31 */
+};
+
+/* day: since 1970. */
+struct atl_date atl_calendar_date(int64_t day);
+
 /* Returns the seconds that local time is ahead of UTC at `time`. Shells pass atl_zone_offset (io/zone.h). */
 typedef int64_t atl_zone_fn(int64_t time);
 

@@ -2,9 +2,9 @@
 #include "pure/replica_record.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "atoll/replication/v1/replica.msg.h"
+#include "pure/calendar.h"
 #include "pure/codec.h"
 #include "pure/volid.h"
 
@@ -88,13 +88,13 @@ const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *
 {
     if (record == NULL || record->failover == NULL)
         return NULL;
-    const time_t time = (time_t)record->failover->replica_time;
-    char text[32] = "an unknown time";
-    struct tm parts;
-    if (gmtime_r(&time, &parts) != NULL)
-        (void)strftime(text, sizeof text, "%F %T UTC", &parts);
+    const int64_t time = record->failover->replica_time;
+    const struct atl_date date = atl_calendar_date(time / 86400);
+    const int second = (int)(time % 86400);
     return atl_arena_format(arena,
-                            "started from the replica of %s; the later writes on node '%s' are missing", text,
+                            "started from the replica of %d-%02d-%02d %02d:%02d:%02d UTC; the later writes "
+                            "on node '%s' are missing",
+                            date.year, date.month, date.day, second / 3600, second / 60 % 60, second % 60,
                             record->failover->node);
 }
 

@@ -87,10 +87,10 @@ static void on_end(const struct atl_process_end *end, void *user)
         op->code = check_end(op, end, op->err);
 }
 
-static struct storage_tool_file describe_file(int fd)
+static struct storage_tool_file describe_file(int fd, bool writes)
 {
     struct stat st = {0};
-    const bool is_written = (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
+    const bool is_written = writes || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
     /* libvirt may leave a disk to root. The tool does not run as root, so the agent takes the disk back. */
     if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && fchown(fd, geteuid(), (gid_t)-1) == 0)
         st.st_uid = geteuid();
@@ -103,7 +103,7 @@ static const char *const *drop_capabilities(const struct storage_run *run, struc
     struct storage_tool_file *files = atl_arena_array(arena, struct storage_tool_file, run->fd_count + 1);
     const char *groups = atl_arena_format(arena, "--groups=%u", getegid());
     for (unsigned int i = 0; i < run->fd_count; i++) {
-        files[i] = describe_file(run->fds[i]);
+        files[i] = describe_file(run->fds[i], i == 0 && run->writes_first);
         groups = atl_arena_format(arena, "%s,%" PRIu32, groups, files[i].gid);
     }
     uint32_t uid = 0;

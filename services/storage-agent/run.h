@@ -18,6 +18,7 @@ struct storage_run {
     const char *const *argv; /* see atl_process_options */
     const int *fds;          /* become descriptors 3, 4 ... of the child: name them as /proc/self/fd/3 */
     unsigned int fd_count;
+    bool writes_first;                   /* the child writes to fds[0], although that is open for reading */
     atl_ns timeout;                      /* 0: none */
     const atomic_bool *cancel;           /* polled every 50 ms; may be NULL */
     atomic_uint *progress;               /* set to 1234 when the child prints "(12.34/100%)"; may be NULL */

@@ -76,7 +76,8 @@ class Failover(unittest.TestCase):
         for vmid in (PENDING, REPLACED):
             self.wait_job(1, vmid, "ok")
         run_task(self.rest, 1, f"qemu/{REPLACED}/config", scsi2="local:0.004,format=qcow2")
-        wait_for_api("the new replica", LIMIT_S, lambda: len(self.rest.get("/nodes/n2/storage/local/content", vmid=REPLACED)) == 3)
+        wait_for_api("the new replica", LIMIT_S,
+                     lambda: len(self.rest.get("/nodes/n2/storage/local/content", vmid=REPLACED)) == 3)
         self.wait_job(1, REPLACED, "ok")
         run_task(self.rest, 1, f"qemu/{PENDING}/snapshot", snapname="lost")
         for vmid in (*INTERRUPTED, PENDING, REPLACED):

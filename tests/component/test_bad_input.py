@@ -355,7 +355,7 @@ class BadInput(unittest.TestCase):
         self.refused(400, "POST", rules, {"rule": "one", "type": "node-affinity", "resources": "vm:101", "nodes": "n1"},
                      ["resources"], "its resource is ct:101")
         for method, params in (("GET", None), ("PUT", {"type": "node-affinity", "comment": "x"}), ("DELETE", None)):
-            self.refused(500, method, f"{rules}/none", params, says="no such rule 'none'")
+            self.refused(500, method, f"{rules}/none", params, says="no such ha rule 'none'")
         self.refused(400, "POST", groups, {"group": "9", "nodes": "n1:-1"}, ["group", "nodes"])
         for method, params in (("GET", None), ("PUT", {"comment": "x"}), ("DELETE", None)):
             self.refused(500, method, f"{groups}/none", params, says="no such group 'none'")

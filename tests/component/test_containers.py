@@ -109,12 +109,12 @@ class Containers(unittest.TestCase):
         self.ok(self.act(101, "suspend"))
         self.ok(self.act(101, "resume"))
         # Live and pending changes.
-        self.node.api("set", self.path(101, "config"), memory=96, hostname="other")
+        self.node.api("set", self.path(101, "config"), memory=96, hostname="other", tty=1)
         memory = cleanup.container_cgroup(self.node.run_dir)
         with open(f"/sys/fs/cgroup/memory/{memory}/101/memory.limit_in_bytes", encoding="ascii") as limit:
             self.assertEqual(int(limit.read()), 96 << 20)
         rows = {row["key"]: row for row in self.node.api("get", self.path(101, "pending"))}
-        self.assertEqual((rows["hostname"]["value"], rows["hostname"]["pending"]), ("ct101", "other"))
+        self.assertEqual((rows["hostname"]["value"], int(rows["tty"]["pending"])), ("other", 1))
         self.fails("unable to destroy CT 101", self.node.api, "delete", self.path(101))
         self.ok(self.act(101, "shutdown", timeout=20))
         self.assertEqual(self.status(101)["status"], "stopped")

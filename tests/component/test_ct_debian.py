@@ -25,7 +25,8 @@ def build_template() -> None:
     if os.path.exists(TEMPLATE):
         return
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        debian.bootstrap(debian.host_release(), f"{folder}/root", "--include=systemd-sysv,dbus,ifupdown,iproute2,openssh-server,login")
+        debian.bootstrap(debian.host_release(), f"{folder}/root",
+                         "--include=systemd-sysv,dbus,ifupdown,iproute2,openssh-server,login")
         debian.run("tar", "-C", f"{folder}/root", "--numeric-owner", "--zstd", "-cf", f"{TEMPLATE}.new", ".")
     shutil.move(f"{TEMPLATE}.new", TEMPLATE)
 
@@ -81,11 +82,12 @@ class DebianContainer(unittest.TestCase):
 
     def test_3_interfaces_mount_points_and_the_name_change_at_once(self) -> None:
         self.set(net1="name=eth1,bridge=vmbr0,ip=198.51.100.7/24,mtu=1400", mp0="local:0.03125,mp=srv/data/", hostname="second",
-                 net0=self.rest.get(self.env.path("lxc/200/config"))["net0"].replace("192.0.2.10", "192.0.2.11") + ",link_down=1")
+                 net0=self.rest.get(self.env.path("lxc/200/config"))["net0"].replace("2.10", "2.11") + ",link_down=1")
         self.assertEqual(self.pending(), [])
         self.assertRegex(self.inside("ip address show eth1"), r"(?s)LOWER_UP> mtu 1400.*198\.51\.100\.7/24")
         self.assertRegex(self.inside("ip -4 address show eth0"), r"NO-CARRIER.*\n *inet 192\.0\.2\.11/24.*\n.*$")
-        self.assertEqual(self.inside("echo kept >/srv/data/file; mountpoint -q /srv/data; hostname; cat /etc/hostname"), "second\nsecond")
+        self.assertEqual(self.inside("echo kept >/srv/data/file; mountpoint -q /srv/data; hostname; cat /etc/hostname"),
+                         "second\nsecond")
         self.rest.wait(self.rest.put(self.env.path("lxc/200/resize"), disk="mp0", size="+32M"))
         self.assertGreater(int(self.inside("stat -f -c '%b * %S' /srv/data | xargs -I. sh -c 'echo $((.))'")), 48 << 20)
         self.set(delete="net1")
@@ -105,7 +107,8 @@ class DebianContainer(unittest.TestCase):
         self.inside("touch /run/before; systemctl --no-block reboot")
         self.wait_booted("test ! -e /run/before")
         wait_for_api("the pending change", LIMIT_S, lambda: not self.pending())
-        self.assertEqual(self.inside("cat /srv/data/file /etc/resolv.conf; grep -c 'post-up true' /etc/network/interfaces"), "kept\nown\n1")
+        self.assertEqual(self.inside("cat /srv/data/file /etc/resolv.conf; grep -c 'post-up true' /etc/network/interfaces"),
+                         "kept\n" "own\n" "1")
 
     def test_6_each_container_has_its_own_host_keys(self) -> None:
         template = subprocess.check_output(["tar", "-xOf", TEMPLATE, "./etc/ssh/ssh_host_ed25519_key.pub"], text=True)

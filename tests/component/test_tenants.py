@@ -83,7 +83,8 @@ class Tenants(unittest.TestCase):
         yield "create", lambda: self.run_task(ann, "post", kind, vmid=COPY, pool="ann", **NEW[kind], **{name: value})
         yield "set", lambda: self.run_task(ann, "put", kind, vmid, "config", **{name: value})
         source[next(iter(source))] = self.back_up(vmid)
-        yield "restore with the setting", lambda: self.run_task(ann, "post", kind, vmid=vmid, force=1, **source, **{name: value})
+        given = {name: value} if kind == "qemu" else {name: value, "rootfs": NEW[kind]["rootfs"]}
+        yield "restore with it", lambda: self.run_task(ann, "post", kind, vmid=vmid, force=1, **source, **given)
         self.run_task(self.admin, "put", kind, vmid, "config", **{name: value})
         yield "clone", lambda: self.run_task(ann, "post", kind, vmid, "clone", newid=COPY, pool="ann", full=1)
         self.run_task(self.admin, "post", kind, vmid, "snapshot", snapname="with")
@@ -125,7 +126,7 @@ class Tenants(unittest.TestCase):
         self.run_task(self.ann, "delete", "qemu", vmid)
         self.assertNotEqual(int(self.admin.get("/cluster/nextid")), vmid)
         self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=vmid, pool="bob"))
-        self.run_task(self.admin, "post", "qemu", vmid=vmid, **NEW["qemu"])
+        self.run_task(self.ann, "post", "qemu", vmid=vmid, pool="ann", **NEW["qemu"])
         wait_for_api("the next second", 10, lambda: self.run_task(self.admin, "post", "vzdump", vmid=vmid, storage="local",
                                                                   **{"prune-backups": "keep-last=1"}) is None)
         self.assertIn(archive, self.backups(vmid))
@@ -156,7 +157,8 @@ class Tenants(unittest.TestCase):
         self.run_task(self.ann, "post", "lxc", vmid=160, pool="ann", password="only-for-this-test", **NEW["lxc"])
 
         def holders() -> list[Path]:
-            return [file for file in Path(self.env.node.state_dir, "tasks").rglob("spec*") if b"only-for-this-test" in file.read_bytes()]
+            files = Path(self.env.node.state_dir, "tasks").rglob("spec*")
+            return [file for file in files if b"only-for-this-test" in file.read_bytes()]
         wait_for_api("the password to be gone", 60, lambda: not holders())
 
     def test_a_template_that_does_not_fit_fails_the_creation(self) -> None:

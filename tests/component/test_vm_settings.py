@@ -46,12 +46,14 @@ class Settings(unittest.TestCase):
         self.assertEqual(len(re.findall(r"iothread\d+:", self.monitor(900, "info iothreads"))), 2)
         disk = self.config(900)["scsi1"]
         self.task("qemu/900/config", scsi1=disk + ",mbps_wr=10,iops_rd=100")
-        self.assertRegex(self.monitor(900, "info block ua-scsi1") + self.monitor(900, "info block"), r"bps_wr=10485760 .*iops_rd=100 ")
+        self.assertRegex(self.monitor(900, "info block ua-scsi1") + self.monitor(900, "info block"),
+                         r"bps_wr=10485760 .*iops_rd=100 ")
         self.task("qemu/900/config", scsi1=disk, tablet=0)
         self.assertNotIn("I/O throttling", self.monitor(900, "info block"))
         self.assertNotIn("Tablet", self.monitor(900, "info usb"))
         self.task("qemu/900/config", delete="scsi1")
-        self.assertEqual([row for row in self.rest.get(self.env.path("qemu/900/pending")) if "pending" in row or "delete" in row], [])
+        rows = self.rest.get(self.env.path("qemu/900/pending"))
+        self.assertEqual([row for row in rows if "pending" in row or "delete" in row], [])
 
     def test_what_this_qemu_lacks_is_named_with_its_remedy(self) -> None:
         for name, value in (("machine", "pc-q35-99.0+pve1"), ("cpu", "NextYear")):
@@ -68,7 +70,8 @@ class Settings(unittest.TestCase):
                                   args="-device qemu-xhci,id=xhci -device usb-kbd")
             self.assertIn("Skylake-Server-v4", self.monitor(vmid, "info hotpluggable-cpus"))
             self.assertIn('"xhci"', self.monitor(vmid, "info pci"))
-            self.assertEqual([row["status"] for row in self.rest.get(self.env.path("qemu")) if row["vmid"] == vmid], ["running"])
+            rows = self.rest.get(self.env.path("qemu"))
+            self.assertEqual([row["status"] for row in rows if row["vmid"] == vmid], ["running"])
 
     def test_windows_keeps_its_machine_version(self) -> None:
         vmid, _ = self.create(ostype="win11", machine="q35")

@@ -11,6 +11,12 @@ from world import LIMIT_S, STORAGES, Refused, VmWorld, World
 NEVER = "2200-01-01"  # a new replication job runs once; after that only a step starts a run
 
 
+def can_grow_mounted() -> bool:
+    """The kernel lets only CAP_SYS_RESOURCE grow an ext4 that is in use."""
+    with open("/proc/self/status", encoding="ascii") as status:
+        return any(line.startswith("CapEff:") and int(line.split()[1], 16) >> 24 & 1 for line in status)
+
+
 class Step:
     """One operation on one guest. `expected` is the model if the operation completes, even after a kill."""
 
@@ -106,6 +112,8 @@ class Step:
         return life
 
     def resize(self) -> Life | None:
+        if not self.is_vm and self.life.state == "running" and not can_grow_mounted():
+            return None
         if not self.is_vm:
             return self.do(self.life, "put", "resize", disk="rootfs", size="+4M")
         name = self.chance.choice(sorted(self.life.disks))
@@ -136,7 +144,8 @@ class Step:
     def clone(self) -> Life | None:
         vmid = self.new_id()
         name = self.some_snapshot() if self.life.snapshots and self.chance.random() < 0.6 else None
-        moments = self.while_writing(self.world.path(self.life, "clone"), newid=vmid, full=1, **({"snapname": name} if name else {}))
+        source = {"snapname": name} if name else {}
+        moments = self.while_writing(self.world.path(self.life, "clone"), newid=vmid, full=1, **source)
         self.check_and_remove(Life(vmid, self.life.node, (self.life.snapshots[name].disks,) if name else moments))
         return self.life
 
@@ -220,7 +229,8 @@ class Step:
         if life.state == "running":
             self.world.do(life, "post", "status/stop")
         moved = life.but(node=life.replica[0], moments=life.replica[1], state="stopped", snapshots={}, replica=None)
-        self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0", "--node", f"n{moved.node}", "--start", "0")
+        self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0",
+                                 "--node", f"n{moved.node}", "--start", "0")
         self.wait_for_job(moved, f"n{life.node}")
         return moved
 
@@ -242,7 +252,8 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
 }
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((
-    r"is locked \(suspended\)", "already used", "needs the volume", "delete the snapshot first", "linked clone", "snapshots?\\b.*(live|online)",
+    r"is locked \(suspended\)", "already used", "needs the volume", "delete the snapshot first", "linked clone",
+    "snapshots?\\b.*(live|online)",
     "(live|online).*snapshot", "Full clone of a running container", "running container", "hibernated")))
 
 

@@ -41,7 +41,8 @@ class Planned(NamedTuple):
 def plan(seed: int) -> list[Planned]:
     chance = random.Random(seed)
     names = chance.choices(list(OPERATIONS), [weight for _, weight, _ in OPERATIONS.values()], k=STEPS)
-    return [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0]) for name in names]
+    return [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0])
+            for name in names]
 
 
 def cut_power(world: World, life: Life) -> None:
@@ -149,7 +150,8 @@ def run(testbed: Testbed, pool: str, options: argparse.Namespace) -> int:
         if not failure:
             continue
         failures += 1
-        print(f"step {failure[0]}: {failure[1]}\nrepeat it with --storage {options.storage} --kind {kind} --seed {seed}", flush=True)
+        print(f"step {failure[0]}: {failure[1]}")
+        print(f"repeat it with --storage {options.storage} --kind {kind} --seed {seed}", flush=True)
         for planned in shrink(world, plan(seed)[:failure[0]], options.shrink):
             print("   ", planned.operation, f"({planned.fault})" if planned.fault else "")
     return min(failures, 1)

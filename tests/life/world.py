@@ -96,7 +96,8 @@ class World:
         for node in [life.node] if self.is_shared or has_job else self.testbed.numbers():
             for storage in STORAGES:
                 rows = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content", vmid=life.vmid)
-                found += [f"{row['volid']} on n{node}" for row in rows if row["content"] != "backup" and "-kept-" not in row["volid"]
+                found += [f"{row['volid']} on n{node}" for row in rows
+                          if row["content"] != "backup" and "-kept-" not in row["volid"]
                           and (node != life.node or row["volid"].split("/")[-1] not in str(texts))]
         return found
 
@@ -165,7 +166,8 @@ class VmWorld(World):
             if not re.fullmatch(r"scsi\d+", name):
                 continue
             volid = value.split(",")[0]
-            volume = self.rest(life).get(f"/nodes/n{life.node}/storage/{volid.split(':')[0]}/content/{volid.replace('/', '%2F')}")
+            content = f"/nodes/n{life.node}/storage/{volid.split(':')[0]}/content"
+            volume = self.rest(life).get(f"{content}/{volid.replace('/', '%2F')}")
             self.testbed.exec(life.node, "qemu-img", "convert", "-U", "-f", volume["format"], "-O", "raw", volume["path"], flat)
             sums[name] = hashlib.md5(Path(flat).read_bytes()).hexdigest()
         return sums

@@ -4,7 +4,6 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/log.h"
 #include "pure/retired.h"
-#include "tree/cache_text.h"
 #include "tree/txn.h"
 
 struct reserve_op { /* in the request's arena */
@@ -76,7 +75,7 @@ static enum atl_code claim_id(const struct compute_guest_create_options *options
     const struct atl_principal *principal = atl_request_principal(options->request);
     const char *path = atl_retired_path(options->vmid, arena);
     const struct atl_file *file = atl_tree_cache_get(options->compute->tree_cache, path);
-    const struct atl_retired retired = atl_retired_read(atl_tree_cache_plain(file), arena);
+    const struct atl_retired retired = atl_retired_read(file != NULL ? file->bytes : NULL, arena);
     struct atl_subject subject;
     if (principal->user == NULL)
         return ATL_OK;

@@ -250,7 +250,7 @@ static const char *const table[][2] = {
      "PVE@(Admin|VMAdmin|VMUser|Auditor)"},
     {"* " GUEST "/{vmid}/agent/@(file-*|fs*|shutdown|suspend-*)", "PVE@(Admin|VMAdmin|VMUser)"},
     {"* " GUEST "/{vmid}/incoming", ""},
-    {"* " GUEST "/{vmid}/remote_migrate", "PVE@(Admin|VMAdmin)"},
+    {"* " GUEST "/{vmid}/remote_migrate", ""},
     {"* " GUEST "/{vmid}/@(agent*|migrate)", "PVE@(Admin|VMAdmin)"},
     {"POST " GUEST "/{vmid}/monitor", "PVE@(Admin|Auditor|SysAdmin)"},
     {"GET " GUEST "/{vmid}/snapshot/{snapname}", USERS},

@@ -6,7 +6,6 @@
 #include "backup/listing.h"
 #include "pure/archive_name.h"
 #include "pure/retired.h"
-#include "tree/cache_text.h"
 
 enum { PROTECTED_DEFAULT = 5 };
 
@@ -29,7 +28,7 @@ static void add_former(const char *path, const struct atl_file *file, void *user
         return;
     Atoll__Storage__V1__FormerGuest *former = pb_storage_former_guest_new(arena);
     former->vmid = vmid;
-    former->time = atl_retired_read(atl_tree_cache_plain(record), arena).time;
+    former->time = atl_retired_read(record->bytes, arena).time;
     search->found.items =
         atl_arena_grow(arena, search->found.items, search->found.count, &search->capacity, sizeof(void *));
     search->found.items[search->found.count++] = former;

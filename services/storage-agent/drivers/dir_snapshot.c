@@ -81,7 +81,8 @@ static enum atl_code run_internal(const struct storage_snapshot *snapshot, const
     if (code != ATL_OK)
         return code;
     const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, dir_qcow2_alone, NULL};
-    return storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err);
+    return storage_run(
+        &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .writes_first = true}, err);
 }
 
 static enum atl_code delete_internal(const struct storage_snapshot *snapshot, struct atl_error *err)

@@ -6,7 +6,6 @@
 #include "bus/directory.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
-#include "tree/cache_text.h"
 
 static int by_id(const void *a, const void *b)
 {
@@ -31,8 +30,9 @@ static void add_reply(struct storage_search *search, const Atoll__Storage__V1__L
 
 static void read_jobs(const struct storage_search *search, const char *path, struct atl_list *ids)
 {
-    storage_job_ids(atl_tree_cache_plain(atl_tree_cache_get(search->agent->tree_cache, path)), ids,
-                    search->arena);
+    const struct atl_file *file = atl_tree_cache_get(search->agent->tree_cache, path);
+    if (file != NULL)
+        storage_job_ids(file->bytes, ids, search->arena);
 }
 
 static void on_reply(const struct atl_reply *reply, void *user)

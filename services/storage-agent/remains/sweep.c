@@ -6,7 +6,6 @@
 #include "io/scheduler.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
-#include "tree/cache_text.h"
 #include "tree/txn.h"
 
 /* Backups also appear and vanish outside Atoll, so the first node looks regularly. */
@@ -77,7 +76,7 @@ static void update_id(struct pass *pass, uint32_t vmid, const struct atl_file *f
     struct atl_arena *arena = &sweeper->arena;
     struct storage_remains remains = storage_search_result(&sweeper->search, vmid);
     remains.has_guest = atl_list_has(&sweeper->guests, atl_arena_format(arena, "%" PRIu32, vmid));
-    const struct atl_retired present = atl_retired_read(atl_tree_cache_plain(file), arena);
+    const struct atl_retired present = atl_retired_read(file != NULL ? file->bytes : NULL, arena);
     const struct atl_retired *record =
         storage_remains_record(&remains, file != NULL ? &present : NULL, atl_clock_wall_seconds(), arena);
     const char *text = record != NULL ? atl_retired_write(record, arena) : NULL;

@@ -68,13 +68,13 @@ enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_ar
 void compute_ct_doc_new(Atoll__Lxc__V1__Config *config, struct atl_arena *arena,
                         struct compute_ct_doc *ret_doc)
 {
-    compute_ct_drop_empty(config, arena);
     struct compute_ct_doc doc = {.arena = arena};
     doc.sections = atl_arena_new(arena, struct atl_section);
     doc.count = 1;
     doc.now = compute_ct_file_new(arena);
     if (config != NULL)
         doc.now->config = config;
+    compute_ct_drop_empty(doc.now->config, arena);
     doc.sections[0] = (struct atl_section){.name = "", .message = &doc.now->base};
     *ret_doc = doc;
 }

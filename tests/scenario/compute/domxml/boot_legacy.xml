@@ -31,7 +31,7 @@
       <address type='drive' controller='0' bus='1' target='0' unit='0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='qcow2' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='qcow2' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.qcow2'/>
       <target dev='sda' bus='scsi'/>
       <boot order='3'/>

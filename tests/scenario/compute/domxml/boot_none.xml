@@ -23,7 +23,7 @@
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='scsi' index='0' model='virtio-scsi'/>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='qcow2' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='qcow2' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.qcow2'/>
       <target dev='sda' bus='scsi'/>
       <alias name='ua-scsi0'/>

@@ -22,32 +22,32 @@
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/a.raw'/>
       <target dev='vda' bus='virtio'/>
       <boot order='1'/>
       <alias name='ua-virtio0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='writethrough' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='writethrough' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/b.raw'/>
       <target dev='vdb' bus='virtio'/>
       <alias name='ua-virtio1'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='writeback' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='writeback' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/c.raw'/>
       <target dev='vdc' bus='virtio'/>
       <alias name='ua-virtio2'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='unsafe' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='unsafe' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/d.raw'/>
       <target dev='vdd' bus='virtio'/>
       <alias name='ua-virtio3'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='directsync' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='directsync' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/e.raw'/>
       <target dev='vde' bus='virtio'/>
       <alias name='ua-virtio4'/>

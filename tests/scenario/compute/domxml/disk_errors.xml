@@ -22,7 +22,7 @@
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' error_policy='enospace' rerror_policy='stop' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' error_policy='enospace' rerror_policy='stop' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/a.raw'/>
       <target dev='vda' bus='virtio'/>
       <boot order='1'/>

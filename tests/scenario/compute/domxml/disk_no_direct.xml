@@ -22,14 +22,14 @@
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='writeback' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='writeback' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/a.raw'/>
       <target dev='vda' bus='virtio'/>
       <boot order='1'/>
       <alias name='ua-virtio0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='writethrough' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='writethrough' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/b.raw'/>
       <target dev='vdb' bus='virtio'/>
       <alias name='ua-virtio1'/>

@@ -23,7 +23,7 @@
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='sata' index='0'/>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='unmap' detect_zeroes='unmap'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='unmap' detect_zeroes='unmap'/>
       <source file='/srv/100/vm-100-disk-0.raw'/>
       <target dev='sdag' bus='sata' rotation_rate='1'/>
       <boot order='1'/>

@@ -27,7 +27,7 @@
     <controller type='scsi' index='3' model='lsilogic'/>
     <controller type='scsi' index='4' model='lsilogic'/>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.raw'/>
       <target dev='sda' bus='scsi'/>
       <boot order='1'/>
@@ -35,21 +35,21 @@
       <address type='drive' controller='0' bus='0' target='0' unit='0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-1.raw'/>
       <target dev='sdg' bus='scsi'/>
       <alias name='ua-scsi6'/>
       <address type='drive' controller='0' bus='0' target='0' unit='6'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-2.raw'/>
       <target dev='sdh' bus='scsi'/>
       <alias name='ua-scsi7'/>
       <address type='drive' controller='1' bus='0' target='0' unit='0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-3.raw'/>
       <target dev='sdae' bus='scsi'/>
       <alias name='ua-scsi30'/>

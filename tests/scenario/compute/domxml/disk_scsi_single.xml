@@ -30,7 +30,7 @@
       <driver iothread='2' queues='8'/>
     </controller>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.raw'/>
       <target dev='sda' bus='scsi'/>
       <boot order='1'/>
@@ -47,7 +47,7 @@
       <address type='drive' controller='1' bus='0' target='0' unit='0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-1.raw'/>
       <target dev='sdc' bus='scsi'/>
       <alias name='ua-scsi2'/>

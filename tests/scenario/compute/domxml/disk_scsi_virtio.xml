@@ -23,7 +23,7 @@
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='scsi' index='0' model='virtio-scsi'/>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.raw'/>
       <target dev='sda' bus='scsi' rotation_rate='1'/>
       <vendor>Atoll</vendor>
@@ -33,7 +33,7 @@
       <address type='drive' controller='0' bus='0' target='0' unit='0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-1.raw'/>
       <target dev='sdd' bus='scsi'/>
       <readonly/>

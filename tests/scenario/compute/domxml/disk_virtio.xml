@@ -23,20 +23,20 @@
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='unmap' detect_zeroes='unmap' iothread='1' queues='4'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='unmap' detect_zeroes='unmap' iothread='1' queues='4'/>
       <source file='/srv/100/vm-100-disk-0.raw'/>
       <target dev='vda' bus='virtio'/>
       <boot order='1'/>
       <alias name='ua-virtio0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='qcow2' cache='writeback' io='io_uring' discard='ignore' detect_zeroes='on' iothread='2'/>
+      <driver name='qemu' type='qcow2' cache='writeback' io='threads' discard='ignore' detect_zeroes='on' iothread='2'/>
       <source file='/srv/100/vm-100-disk-1.qcow2'/>
       <target dev='vdb' bus='virtio'/>
       <alias name='ua-virtio1'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='qcow2' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='qcow2' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-2.qcow2'/>
       <target dev='vdp' bus='virtio'/>
       <alias name='ua-virtio15'/>

@@ -22,20 +22,20 @@
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='off'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='off'/>
       <source file='/srv/a.raw'/>
       <target dev='vda' bus='virtio'/>
       <boot order='1'/>
       <alias name='ua-virtio0'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='unmap' detect_zeroes='unmap'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='unmap' detect_zeroes='unmap'/>
       <source file='/srv/b.raw'/>
       <target dev='vdb' bus='virtio'/>
       <alias name='ua-virtio1'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/c.raw'/>
       <target dev='vdc' bus='virtio'/>
       <alias name='ua-virtio2'/>

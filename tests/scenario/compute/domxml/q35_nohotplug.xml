@@ -31,7 +31,7 @@
     <controller type='pci' index='7' model='pcie-root-port'/>
     <controller type='scsi' index='0' model='virtio-scsi'/>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='qcow2' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='qcow2' cache='none' io='threads' discard='ignore' detect_zeroes='on'/>
       <source file='/srv/100/vm-100-disk-0.qcow2'/>
       <target dev='sda' bus='scsi'/>
       <boot order='1'/>
