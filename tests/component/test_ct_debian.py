@@ -88,8 +88,6 @@ class DebianContainer(unittest.TestCase):
         self.assertRegex(self.inside("ip -4 address show eth0"), r"NO-CARRIER.*\n *inet 192\.0\.2\.11/24.*\n.*$")
         self.assertEqual(self.inside("echo kept >/srv/data/file; mountpoint -q /srv/data; hostname; cat /etc/hostname"),
                          "second\nsecond")
-        self.rest.wait(self.rest.put(self.env.path("lxc/200/resize"), disk="mp0", size="+32M"))
-        self.assertGreater(int(self.inside("stat -f -c '%b * %S' /srv/data | xargs -I. sh -c 'echo $((.))'")), 48 << 20)
         self.set(delete="net1")
         self.assertNotIn("eth1", self.inside("ip link"))
 

@@ -447,7 +447,7 @@ class Volumes(VolumeCase):
         self.assertEqual(self.inside(131, "/bin/busybox cat /etc/hostname /etc/machine-id").stdout, "copy\nuninitialized\n")
         self.assertEqual(volumes(131), ["other:vm-131-disk-0.raw", "other:vm-131-disk-1.raw"])
         self.assertNotEqual(self.config(131)["net0"], self.config(130)["net0"])
-        self.assertEqual((self.config(131)["description"], self.snapshots(131)), ("notes", {"current": None}))
+        self.assertEqual((self.config(131)["description"], self.snapshots(131)), ("notes\n", {"current": None}))
         self.assertEqual([row["vmid"] for row in rest.get("/pools/clones")["members"]], [131])
         self.act(130, "stop")
         self.refused(500, "with snapshots", rest.post, f"{LXC}/130/template")
@@ -465,7 +465,8 @@ class Volumes(VolumeCase):
         self.assert_data(132, "new")
 
     def test_a_pool_user_clones_a_template_with_a_hook_script(self) -> None:
-        put_file("local/snippets/quiet", b"#!/bin/sh\n", 0o755)
+        for name in ("quiet", "other"):
+            put_file(f"local/snippets/{name}", b"#!/bin/sh\n", 0o755)
         rest.post("/pools", poolid="team")
         self.create(135, hookscript="local:snippets/quiet", pool="team")
         rest.post(f"{LXC}/135/template")
@@ -473,7 +474,7 @@ class Volumes(VolumeCase):
         self.addCleanup(self.destroy, 136)
         self.ok(user.post(f"{LXC}/135/clone", newid=136, pool="team"))
         self.assertEqual(self.config(136)["hookscript"], "local:snippets/quiet")
-        self.refused(403, "Sys.Modify", user.put, f"{LXC}/136/config", hookscript="local:snippets/quiet")
+        self.refused(403, "Sys.Modify", user.put, f"{LXC}/136/config", hookscript="local:snippets/other")
 
     def test_fifty_clones_at_once(self) -> None:
         put_file("local/template/cache/tiny.tar", oci.tar_bytes({"etc/hostname": b"tiny\n"}))

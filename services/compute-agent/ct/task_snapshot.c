@@ -202,7 +202,8 @@ enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, const uint8
 enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *const *words,
                                         struct atl_error *err)
 {
-    if (compute_ct_check_has_snapshot(&worker->doc, words[0], true, NULL) != ATL_OK) {
+    const struct compute_snapshots file = compute_ct_snapshots(&worker->doc);
+    if (compute_snapshots_find(&file, words[0]) == NULL) {
         atl_task_warn(worker->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
                       words[0]);
         return compute_ct_journal_write(worker, NULL, NULL, err);
