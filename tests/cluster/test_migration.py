@@ -299,6 +299,25 @@ class Migration(unittest.TestCase):
         with open(os.path.join(path.replace("/n1/", "/n2/"), name), "rb") as file:
             self.assertTrue(file.read() == before)
 
+    def test_6_a_stopped_guest_takes_the_memory_of_its_snapshots_along(self) -> None:
+        rest, here, there = self.rest(1), "/nodes/n1/qemu/150", "/nodes/n2/qemu/150"
+        rest.wait(rest.post("/nodes/n1/qemu", vmid=150, memory=32, bios="ovmf", efidisk0="local:1",
+                            virtio0="local:0.01,format=qcow2"))
+        rest.wait(rest.post(f"{here}/snapshot", snapname="cold"))
+        rest.wait(rest.post(f"{here}/status/start"), 120)
+        rest.wait(rest.post(f"{here}/snapshot", snapname="warm", vmstate=1), 120)
+        found = rest.get(f"{here}/migrate")
+        self.assertEqual(found["allowed_nodes"], [])
+        self.assertIn("snapshot 'warm'", str(found["not_allowed_nodes"]["n2"]["obstacles"]))
+        rest.wait(rest.post(f"{here}/status/stop"))
+        self.assertEqual(rest.get(f"{here}/migrate")["allowed_nodes"], ["n2"])
+        rest.wait(rest.post(f"{here}/migrate", target="n2"), 120)
+        self.assertEqual(rest.get("/nodes/n1/storage/local/content", vmid=150), [])
+        rest.wait(rest.post(f"{there}/snapshot/warm/rollback"), 120)
+        self.assertEqual(rest.get(f"{there}/status/current")["status"], "running")
+        rest.wait(rest.post(f"{there}/snapshot/cold/rollback"), 120)
+        rest.wait(rest.delete(there))
+
     def test_7_a_running_guest_with_a_local_disk(self):
         self.local_vm(running=True)
         boot = self.boot_id(1)

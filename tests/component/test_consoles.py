@@ -90,7 +90,10 @@ class Consoles(unittest.TestCase):
         self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=102, memory=16))
         self.refused(500, "VM 102 not running", self.rest.post, self.env.path("qemu", 102, "vncproxy"))
         self.refused(500, "serial2=socket", self.rest.post, self.vm + "/termproxy", serial="serial2")
-        self.refused(403, "root@pam", self.rest.post, self.env.path("termproxy"), cmd="upgrade")
+        value = self.rest.post("/access/users/admin@pve/token/operator")["value"]
+        self.rest.put("/access/acl", path="/", tokens="admin@pve!operator", roles="PVESysAdmin")
+        operator = Rest(self.env.node.url, self.env.ca, f"admin@pve!operator={value}")
+        self.refused(403, "Sys.Modify", operator.post, self.env.path("termproxy"), cmd="upgrade")
 
     def test_a_vm_that_was_started_without_spice_is_told_to_restart(self) -> None:
         """Older releases started a VM with vga=qxl without a SPICE server."""

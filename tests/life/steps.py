@@ -252,8 +252,7 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
 }
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((
-    r"is locked \(suspended\)", "already used", "needs the volume", "delete the snapshot first", "linked clone",
-    "snapshots?\\b.*(live|online)",
+    r"is locked \(suspended\)", "already used", "needs the volume", "linked clone", "snapshots?\\b.*(live|online)",
     "(live|online).*snapshot", "Full clone of a running container", "running container", "hibernated")))
 
 

@@ -1,6 +1,7 @@
 """The testbed: several complete nodes on one machine, in separate namespaces that a switch connects."""
 import contextlib
 import fcntl
+import glob
 import json
 import os
 import re
@@ -351,6 +352,10 @@ class Testbed:
         node = self.node(which)
         self.resume(which)
         node.power_off()
+        # With cgroup v1, a frozen container dies only when it is thawed.
+        for state in glob.glob(os.path.join(FREEZER, node.cgroup, "**", "freezer.state"), recursive=True):
+            with contextlib.suppress(OSError), open(state, "w", encoding="ascii") as out:
+                out.write("THAWED")
 
     def reset(self, which: Which) -> None:
         """Resets the node as a watchdog does. Frozen processes are killed before they can run again."""

@@ -16,6 +16,7 @@
 #include "io/log.h"
 #include "move/affinity.h"
 #include "move/module.h"
+#include "pure/replica_record.h"
 #include "pure/storage_map.h"
 #include "tree/cache_text.h"
 #include "vm/vm.h"
@@ -123,7 +124,8 @@ void compute_vm_migrate(struct atl_request *request, const ProtobufCMessage *inp
     const struct compute_ha_request params = {
         .kind = &compute_vm_kind, .vmid = in->vmid, .verb = "migrate", .target = in->target};
     if (in->with_conntrack_state)
-        atl_request_warn(request, "with-conntrack-state has no effect: Atoll has no firewall that tracks connections");
+        atl_request_warn(request,
+                         "with-conntrack-state has no effect: Atoll has no firewall that tracks connections");
     if (!compute_ha_forward(qemu->compute, request, &params))
         compute_vm_refresh_state(user, request, input, in->vmid, answer_migrate);
 }
@@ -157,11 +159,27 @@ static void add_disk(Atoll__Qemu__V1__MigratePreconditionReply *reply,
 struct check_op {
     Atoll__Qemu__V1__MigratePreconditionReply *reply;
     struct atl_arena *arena;
-    const struct compute_move_volume *volumes;
+    struct compute_move_volume *volumes;
     size_t volume_count;
+    struct compute_move_input input;
+    const Atoll__Replication__V1__Record *replicas; /* may be NULL */
     const struct compute_move_storage_config *storage_configs;
     size_t storage_count;
 };
+
+/* Returns NULL-terminated texts. */
+static const char **find_obstacles(const struct check_op *check_op, const char *node)
+{
+    struct atl_errors *errors = atl_arena_new(check_op->arena, struct atl_errors);
+    const bool has_replica = check_op->replicas != NULL && atl_replica_find(check_op->replicas, node) != NULL;
+    for (size_t i = 0; i < check_op->volume_count; i++) /* the plan only asks whether there is a generation */
+        check_op->volumes[i].generation = has_replica ? "" : NULL;
+    compute_move_foresee(&check_op->input, check_op->arena, errors);
+    const char **texts = atl_arena_array(check_op->arena, const char *, errors->count + 1);
+    for (size_t i = 0; i < errors->count; i++)
+        texts[i] = atl_arena_format(check_op->arena, "%s: %s", errors->items[i].field, errors->items[i].text);
+    return texts;
+}
 
 static void add_node(struct check_op *check_op, const char *node)
 {
@@ -169,7 +187,8 @@ static void add_node(struct check_op *check_op, const char *node)
     const char **missing =
         compute_move_unavailable(check_op->volumes, check_op->volume_count, check_op->storage_configs,
                                  check_op->storage_count, node, check_op->arena);
-    if (missing[0] == NULL) {
+    const char **obstacles = find_obstacles(check_op, node);
+    if (missing[0] == NULL && obstacles[0] == NULL) {
         reply->allowed_nodes[reply->n_allowed_nodes++] = atl_arena_strdup(check_op->arena, node);
         return;
     }
@@ -178,6 +197,7 @@ static void add_node(struct check_op *check_op, const char *node)
     entry->value = pb_qemu_unfit_node_new(check_op->arena);
     entry->value->unavailable_storages =
         to_strings(missing, check_op->arena, &entry->value->n_unavailable_storages);
+    entry->value->obstacles = to_strings(obstacles, check_op->arena, &entry->value->n_obstacles);
     reply->not_allowed_nodes->entry[reply->not_allowed_nodes->n_entry++] = entry;
 }
 
@@ -232,16 +252,28 @@ static enum atl_code fill_precondition(struct compute_vm_module *qemu,
     if (code != ATL_OK)
         return code;
     struct check_op check_op = {.reply = reply, .arena = arena};
-    const struct compute_move_volume *volumes = compute_move_volumes(&file, arena, &check_op.volume_count);
+    struct compute_move_volume *volumes = compute_move_volumes(&file, arena, &check_op.volume_count);
     check_op.volumes = volumes;
     check_op.storage_configs = compute_move_storage_configs(
         storages != NULL ? atl_tree_cache_plain(storages) : "", arena, &check_op.storage_count);
     reply->running = compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED;
     reply->local_disks = atl_arena_array(arena, Atoll__Qemu__V1__LocalDisk *, check_op.volume_count + 1);
-    for (size_t i = 0; i < check_op.volume_count; i++)
-        if (!volumes[i].declared_shared &&
-            !compute_move_shared(check_op.storage_configs, check_op.storage_count, volumes[i].storage))
+    for (size_t i = 0; i < check_op.volume_count; i++) {
+        const char *suffix = strrchr(volumes[i].volid, '.');
+        volumes[i].format = suffix != NULL ? suffix + 1 : NULL;
+        volumes[i].shared =
+            compute_move_shared(check_op.storage_configs, check_op.storage_count, volumes[i].storage);
+        if (!volumes[i].declared_shared && !volumes[i].shared)
             add_disk(reply, &volumes[i], arena);
+    }
+    check_op.input = (struct compute_move_input){.vmid = in->vmid,
+                                                 .file = &file,
+                                                 .running = reply->running,
+                                                 .volumes = volumes,
+                                                 .volume_count = check_op.volume_count};
+    const struct atl_file *record =
+        atl_tree_cache_get(qemu->compute->tree_cache, atl_replica_path(in->vmid, arena));
+    check_op.replicas = record != NULL ? atl_replica_read(record->bytes, record->size, arena) : NULL;
     reply->local_resources =
         to_strings(compute_move_devices(file.main->config, arena), arena, &reply->n_local_resources);
     reply->mapped_resources =

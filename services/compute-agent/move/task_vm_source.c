@@ -77,6 +77,9 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
         if (volume->is_path)
             continue;
         enum atl_code code = compute_vm_volume_info(&source->worker, volume->volid, &info, err);
+        if (code == ATL_E_ABSENT && volume->is_memory)
+            return atl_fail(err, code, NULL, "%s: its memory '%s' does not exist; delete the snapshot first",
+                            volume->name, volume->volid);
         if (code != ATL_OK)
             return code;
         volume->shared = info->shared && !is_remote(source);

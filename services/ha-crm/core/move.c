@@ -11,9 +11,13 @@ const char *crm_why_stays(const struct crm_round *round, const struct crm_guest 
         return "the guest is bound to its node";
     if (guest->view->locked)
         return "the guest is locked";
-    if (guest->record->has_retry_after && crm_wall(round) < guest->record->retry_after)
+    if (!guest->record->has_retry_after || crm_wall(round) >= guest->record->retry_after)
+        return NULL;
+    if (guest->record->move_failure == NULL)
         return "a move failed recently";
-    return NULL;
+    return atl_arena_format(round->arena, "a move failed recently (%s)%s", guest->record->move_failure,
+                            crm_is(guest->view->type, "vm") ? "; `atoll ha relocate` moves it with a restart"
+                                                            : "");
 }
 
 void crm_order_move(struct crm_round *round, struct crm_guest *guest, enum crm_state state, int target,
@@ -130,16 +134,28 @@ void crm_set_reason(struct crm_round *round, struct crm_guest *guest, const char
     guest->changed = true;
 }
 
+/* A node with a replica needs no full copy, and the job then protects the guest as before. */
+static struct crm_choice place_away(struct crm_round *round, struct crm_guest *guest)
+{
+    struct crm_placement_options options = {.avoid = guest->at, .only = CRM_NOWHERE};
+    const struct crm_choice best = crm_place_reachable(round, guest, &options);
+    if (best.node == CRM_NOWHERE || guest->view->disks_on == NULL)
+        return best;
+    options.disks = options.missed = true;
+    const struct crm_choice near = crm_place(round, guest, &options);
+    const bool is_as_good = near.node != CRM_NOWHERE && crm_placement_class(round, guest, near.node) >=
+                                                            crm_placement_class(round, guest, best.node);
+    return is_as_good ? near : best;
+}
+
 static bool leave_node(struct crm_round *round, struct crm_guest *guest)
 {
     struct crm_node *node = &round->node[guest->at];
     if (!node->is_draining)
         return false;
     const char *stays = crm_why_stays(round, guest);
-    const struct crm_placement_options options = {.avoid = guest->at, .only = CRM_NOWHERE};
-    struct crm_choice choice = {.node = CRM_NOWHERE, .why = stays};
-    if (stays == NULL)
-        choice = crm_place_reachable(round, guest, &options);
+    const struct crm_choice choice =
+        stays == NULL ? place_away(round, guest) : (struct crm_choice){.node = CRM_NOWHERE, .why = stays};
     if (choice.node == CRM_NOWHERE) {
         crm_set_reason(
             round, guest,

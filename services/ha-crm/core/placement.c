@@ -1,5 +1,6 @@
 /* Node scores and placement constraints; see placement.h. */
 #include "core/placement.h"
+#include "atoll/ha/v1/state.msg.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -430,6 +431,7 @@ struct crm_choice crm_place_reachable(struct crm_round *round, struct crm_guest 
     if (choice.node != CRM_NOWHERE || guest->record == NULL || guest->record->n_missed == 0)
         return choice;
     guest->record->n_missed = 0;
+    pb_ha_resource_record_set_missed_rounds(guest->record, guest->record->missed_rounds + 1);
     return crm_place(round, guest, options);
 }
 

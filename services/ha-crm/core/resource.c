@@ -7,7 +7,7 @@
 #include "core/crm_internal.h"
 #include "core/placement.h"
 
-enum { RETRY_S = 15, REFUSED_RETRY_S = 120 };
+enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600, DOUBLINGS_MAX = 6 };
 
 /* --- changes of a record --- */
 
@@ -234,6 +234,8 @@ void crm_adopt(struct crm_round *round, struct crm_guest *guest)
     record->node = atl_arena_strdup(round->arena, node);
     record->target = NULL;
     record->n_missed = 0;
+    record->has_missed_rounds = record->missed_rounds = 0;
+    record->move_failure = NULL;
     set_runs_unlocked(guest);
     if (guest->planned_node != CRM_NOWHERE)
         crm_plan_node(round, guest, guest->at);
@@ -343,7 +345,11 @@ static void step_move(struct crm_round *round, struct crm_guest *guest)
     if (guest->outcome == CRM_NO_OUTCOME)
         return;
     const char *target = guest->record->target != NULL ? guest->record->target : "?";
-    wait_before_retry(round, guest, guest->outcome == CRM_REFUSED ? REFUSED_RETRY_S : RETRY_S);
+    const uint32_t rounds = guest->record->missed_rounds;
+    const int64_t first = guest->outcome == CRM_REFUSED ? REFUSED_RETRY_S : RETRY_S;
+    const int64_t doubled = first << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX);
+    wait_before_retry(round, guest, doubled < MOVE_RETRY_MAX_S ? doubled : MOVE_RETRY_MAX_S);
+    guest->record->move_failure = atl_arena_strdup(round->arena, crm_failure_reason(guest));
     guest->record->target = NULL;
     crm_plan_node(round, guest, guest->at);
     crm_add_name(round, &guest->record->missed, &guest->record->n_missed, target);

@@ -185,6 +185,25 @@ static void maintenance_empties_a_node_and_its_end_brings_all_back(void **state)
     world_free(&world);
 }
 
+static void maintenance_prefers_the_node_with_the_replica(void **state)
+{
+    (void)state;
+    static char names[][5] = {"pve1", "pve3"};
+    static char *nodes[] = {names[0], names[1]};
+    static char storage[] = "'local'";
+    struct world world = given_cluster(3);
+    Atoll__Ha__V1__GuestView *view = given(&world, "vm:100", "pve1", "started");
+    view->disks_on = storage;
+    view->disk_node = nodes;
+    view->n_disk_node = 2;
+    (void)given(&world, "vm:101", "pve3", "started"); /* pve2 has less load */
+    when_settled(&world);
+    when_requested(&world, "maintenance-on", NULL, "pve1");
+    when_settled(&world);
+    then_on(&world, "vm:100", "pve3");
+    world_free(&world);
+}
+
 static void a_bound_guest_is_reported_once(void **state)
 {
     (void)state;
@@ -611,6 +630,7 @@ int main(void)
         cmocka_unit_test(a_member_is_never_switched_off),
         cmocka_unit_test(a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back),
         cmocka_unit_test(maintenance_empties_a_node_and_its_end_brings_all_back),
+        cmocka_unit_test(maintenance_prefers_the_node_with_the_replica),
         cmocka_unit_test(a_bound_guest_is_reported_once),
         cmocka_unit_test(a_node_that_goes_down_follows_the_policy),
         cmocka_unit_test(nothing_is_ordered_on_a_node_that_goes_down),

@@ -25,6 +25,7 @@ function remarks({
         ...missing.map(([node, why]) =>
             t('missingStorage', { node, names: why.unavailable_storages!.join(', ') }),
         ),
+        ...new Set(Object.values(not_allowed_nodes).flatMap((why) => why.obstacles ?? [])),
     ];
 }
 

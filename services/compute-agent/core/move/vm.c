@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 
 struct list {
@@ -73,12 +74,24 @@ static void add_config(struct list *list, const Atoll__Qemu__V1__Config *config,
         list->items[i].pending = pending;
 }
 
+static void add_memory(struct list *list, const struct atl_section *section)
+{
+    const char *name = atl_arena_format(list->arena, "snapshot %s", section->name);
+    struct compute_move_volume *volume =
+        add_volume(list, name, compute_section_settings(section, list->arena)->state->vmstate);
+    if (volume != NULL)
+        volume->is_memory = volume->unused = true;
+}
+
 struct compute_move_volume *compute_move_volumes(const struct compute_file *file, struct atl_arena *arena,
                                                  size_t *ret_count)
 {
     struct list list = {.arena = arena};
     add_config(&list, file->main->config, false);
     add_config(&list, file->pending->config, true);
+    for (size_t i = 1; i < file->count; i++)
+        if (compute_snapshots_is_snapshot(&file->sections[i]))
+            add_memory(&list, &file->sections[i]);
     *ret_count = list.count;
     return list.items;
 }
@@ -96,7 +109,10 @@ static void rename_volid(struct atl_arena *arena, char **volid, const struct com
 void compute_move_rename(struct compute_file *file, const struct compute_move_name *names)
 {
     for (size_t i = 0; i < file->count; i++) {
-        Atoll__Qemu__V1__Config *config = ((Atoll__Qemu__V1__File *)file->sections[i].message)->config;
+        Atoll__Qemu__V1__File *settings = (void *)file->sections[i].message;
+        Atoll__Qemu__V1__Config *config = settings->config;
+        if (settings->state != NULL)
+            rename_volid(file->arena, &settings->state->vmstate, names);
         size_t count = 0;
         const struct compute_drive *drives =
             config != NULL ? compute_drives(config, file->arena, &count) : NULL;

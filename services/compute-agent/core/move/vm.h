@@ -24,6 +24,7 @@ struct compute_move_volume {
     bool cdrom;
     bool cloudinit;
     bool unused;
+    bool is_memory;         /* of a snapshot */
     bool pending;           /* only the configuration of the next start names it */
     bool is_path;           /* a host file or device outside any storage */
     bool declared_shared;   /* the operator set `shared=1` on the drive */
@@ -41,7 +42,7 @@ struct compute_move_volume {
     const char *to_storage;
 };
 
-/* All volumes and host files, each once, in the order of the drives. The array lives in the arena. */
+/* All volumes and host files, each once: the drives, then the memory of snapshots. In the arena. */
 struct compute_move_volume *compute_move_volumes(const struct compute_file *file, struct atl_arena *arena,
                                                  size_t *ret_count);
 
@@ -100,6 +101,13 @@ struct compute_move_input {
  * cannot migrate. Needs no data from the target.
  */
 void compute_move_plan(struct compute_move_input *input, struct atl_arena *arena, struct atl_errors *errors);
+
+/*
+ * Plans the migration and adds the obstacles that no parameter and no target can remove. Local devices,
+ * paths and CD images are left out, because GET migrate lists them separately.
+ */
+void compute_move_foresee(const struct compute_move_input *input, struct atl_arena *arena,
+                          struct atl_errors *errors);
 
 /* Adds an error for each obstacle, with its parameter or device name. Call compute_move_plan() first. */
 void compute_move_check(const struct compute_move_input *input, struct atl_errors *errors);

@@ -70,6 +70,11 @@ static void check_devices(const struct compute_move_input *input, struct atl_are
         atl_errors_add(errors, devices[i], "cannot migrate a local device of this node");
     for (size_t i = 0; input->running && mapped[i] != NULL; i++)
         atl_errors_add(errors, mapped[i], "cannot migrate a mapped device while the guest is running");
+}
+
+static void check_live_state(const struct compute_move_input *input, struct atl_errors *errors)
+{
+    const Atoll__Qemu__V1__Config *config = input->file->main->config;
     if (input->running && config->tpmstate0 != NULL)
         atl_errors_add(errors, "tpmstate0", "cannot migrate the TPM state while the guest is running");
     if (input->running && config->amd_sev != NULL)
@@ -157,13 +162,13 @@ static bool is_shared_storage(const struct compute_move_input *input, const char
     return false;
 }
 
-/* A transfer takes along only the snapshots inside the qcow2 images that the guest still has. */
+/* A transfer takes along the memory, and the snapshots inside the qcow2 images that the guest still has. */
 static bool moves_with_snapshots(const struct compute_move_input *input, const char *volid)
 {
     for (size_t i = 0; i < input->volume_count; i++) {
         const struct compute_move_volume *volume = &input->volumes[i];
         if (strcmp(volume->volid, volid) == 0)
-            return volume->move != COMPUTE_MOVE_COPY || volume->format == NULL ||
+            return volume->is_memory || volume->move != COMPUTE_MOVE_COPY || volume->format == NULL ||
                    strcmp(volume->format, "qcow2") == 0;
     }
     return is_shared_storage(input, volid) || strstr(volid, "-cloudinit") != NULL;
@@ -182,6 +187,25 @@ static void check_snapshot_volumes(const struct compute_move_input *input, struc
                 atl_errors_add(errors, atl_arena_format(arena, "snapshot %s", section->name),
                                "its local volume '%s' cannot be migrated; delete the snapshot first", *volid);
     }
+}
+
+/* Saved memory names the paths of the disks. */
+static void check_memory_paths(const struct compute_move_input *input, struct atl_errors *errors)
+{
+    const char *memory = NULL;
+    bool changes_path = false;
+    for (size_t i = 0; i < input->volume_count; i++) {
+        const struct compute_move_volume *volume = &input->volumes[i];
+        if (volume->is_memory)
+            memory = volume->name;
+        else if (!volume->is_path && !volume->unused && strcmp(volume->to_storage, volume->storage) != 0)
+            changes_path = true;
+    }
+    if (memory != NULL && changes_path)
+        atl_errors_add(
+            errors, "targetstorage",
+            "%s has memory, which needs the disks on their present storage; delete the snapshot first",
+            memory);
 }
 
 /* Every section other than the main, pending and special sections is a snapshot. */
@@ -250,8 +274,26 @@ void compute_move_check(const struct compute_move_input *input, struct atl_error
                        input->vmid);
     check_bridges(input, errors);
     check_devices(input, &arena, errors);
+    check_live_state(input, errors);
     check_volumes(input, errors);
+    check_memory_paths(input, errors);
     check_snapshots(input, errors);
     check_snapshot_volumes(input, &arena, errors);
     check_machine(input, errors);
+}
+
+void compute_move_foresee(const struct compute_move_input *input, struct atl_arena *arena,
+                          struct atl_errors *errors)
+{
+    struct compute_move_input best = *input;
+    best.with_local_disks = true;
+    best.volumes = atl_arena_array(arena, struct compute_move_volume, input->volume_count + 1);
+    best.volume_count = 0;
+    for (size_t i = 0; i < input->volume_count; i++)
+        if (!input->volumes[i].is_path && (!input->volumes[i].cdrom || input->volumes[i].cloudinit))
+            best.volumes[best.volume_count++] = input->volumes[i];
+    compute_move_plan(&best, arena, errors);
+    check_live_state(&best, errors);
+    check_snapshots(&best, errors);
+    check_snapshot_volumes(&best, arena, errors);
 }
