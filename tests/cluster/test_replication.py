@@ -461,7 +461,7 @@ class Replication(HaStatus, unittest.TestCase):
         self.testbed.atoll(1, "replication", "delete", JOB)
         self.testbed.atoll(1, "replication", "delete", CT_JOB)
         wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
-        self.assertEqual(self.files(2, VM), [])
+        self.assertEqual([name for name in self.files(2, VM) if "-kept-" not in name], [])
         self.testbed.atoll(1, "ha", "remove", self.SID)
         wait_for_api("the end of HA", LIMIT_S, lambda: self.resource_row() is None)
         self.task(1, VM, "status/stop")

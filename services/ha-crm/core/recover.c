@@ -37,6 +37,17 @@ static void mark_not_running(struct crm_guest *guest)
     guest->record->target = NULL;
 }
 
+static const char *why_unrecovered(const struct crm_round *round, const struct crm_guest *guest,
+                                   const char *placement)
+{
+    if (guest->view->disks_cause != NULL)
+        return guest->view->disks_cause;
+    if (guest->view->disks_on == NULL)
+        return placement;
+    return atl_arena_format(round->arena, "its disks are on %s, which other nodes cannot access",
+                            guest->view->disks_on);
+}
+
 static void recover_guest(struct crm_round *round, struct crm_guest *guest)
 {
     const struct crm_node *from = &round->node[guest->at];
@@ -58,7 +69,7 @@ static void recover_guest(struct crm_round *round, struct crm_guest *guest)
     if (choice.node == CRM_NOWHERE) {
         crm_plan_node(round, guest, CRM_NOWHERE);
         crm_set_state(round, guest, CRM_RECOVERY, "%s is lost and the guest cannot be recovered: %s",
-                      from->name, guest->view->disks_cause != NULL ? guest->view->disks_cause : choice.why);
+                      from->name, why_unrecovered(round, guest, choice.why));
         return;
     }
     const struct crm_node *to = &round->node[choice.node];
