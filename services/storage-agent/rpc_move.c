@@ -373,11 +373,20 @@ static void send_result(struct move *move, const char *text)
     }
 }
 
+static enum atl_code commit_volume(struct storage_copy *copy)
+{
+    const struct storage_volume *volume = &copy->slot.volume;
+    enum atl_code code = copy->driver->commit(copy->storage, &copy->slot, &copy->err);
+    if (code != ATL_OK || !copy->makes_base)
+        return code;
+    return copy->driver->make_base(copy->storage, volume, volume, &copy->err);
+}
+
 static enum atl_code store_volume(struct storage_copy *copy)
 {
     const struct snapshot_op *op = copy->op;
     if (op == NULL)
-        return copy->driver->commit(copy->storage, &copy->slot, &copy->err);
+        return commit_volume(copy);
     const struct storage_snapshot snapshot = {
         .storage = copy->storage, .volume = &op->volume, .name = op->name};
     return copy->driver->adopt_snapshot(&snapshot, &copy->slot, &copy->err);
@@ -443,6 +452,7 @@ static void prepare_receive(struct storage_job *job)
             job->err = (struct atl_error){0};
             job->code = reserve_volume(copy, &options, &job->err);
         }
+        copy->makes_base = copy->slot.volume.base;
     }
 }
 
@@ -524,7 +534,8 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
                                        .purpose = rootdir ? STORAGE_FOR_ROOTDIR : STORAGE_FOR_IMAGES,
                                        .format = params->format,
                                        .name = params->name,
-                                       .size_bytes = params->size_bytes};
+                                       .size_bytes = params->size_bytes,
+                                       .takes_base = !rootdir};
     receive_op->used_bytes = params->used_bytes;
     if (storage_job_storage(job, params->storage, rootdir ? STORAGE_ROOTDIR : STORAGE_IMAGES) == ATL_OK &&
         (params->replica == NULL || storage_replica_check_target(job, params->replica) == ATL_OK))

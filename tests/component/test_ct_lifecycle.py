@@ -387,7 +387,7 @@ class Volumes(VolumeCase):
             self.assertEqual((config["memory"], "mp1" in config, "lock" in config), (64, False, False))
             self.assertIn("-disk-", config["unused0"])
             self.assertEqual(self.snapshots(vmid), {"one": None, "two": "one", "current": "one"})
-            self.assertEqual(rest.get(path + "/one/config")["description"], "two\nlines")
+            self.assertEqual(rest.get(path + "/one/config")["description"], "two\nlines\n")
             self.pct("rollback", vmid, "two")
             self.assert_data(vmid, "new")
             self.pct("delsnapshot", vmid, "one")

@@ -98,6 +98,11 @@ ATL_MUST_CHECK enum atl_code compute_move_send_volume(struct compute_vm_task *wo
                                                       const Atoll__Bus__V1__StreamOffer *offer,
                                                       uint64_t limit_kib_s, struct compute_move_jobs *jobs,
                                                       struct atl_error *err);
+/* At the source, after the volume has arrived as to_volid: copies the snapshots that lie next to it. */
+ATL_MUST_CHECK enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
+                                                         const struct compute_move_volume *volume,
+                                                         const char *to_volid, uint64_t limit_kib_s,
+                                                         struct atl_error *err);
 /* Waits until all jobs succeed. Errors: the first failure, with its drive name; ATL_E_CANCELLED. */
 ATL_MUST_CHECK enum atl_code compute_move_jobs_done(struct compute_vm_task *worker,
                                                     const struct compute_move_jobs *jobs,

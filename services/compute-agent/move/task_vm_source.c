@@ -461,6 +461,26 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
     return code == ATL_OK ? compute_move_jobs_done(worker, &source->jobs, err) : code;
 }
 
+/* It follows copy_idle_volumes(), which has checked the target's answer. */
+static enum atl_code copy_snapshots(struct compute_move_source *source, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0, moved = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+        const struct compute_move_volume *volume = &source->input.volumes[i];
+        if (volume->move == COMPUTE_MOVE_COPY && volume->generation == NULL)
+            code = compute_move_send_snapshots(&source->worker, volume, source->ready->moved[moved]->volid,
+                                               compute_move_source_limit(source) / 1024, err);
+        moved += volume->move != COMPUTE_MOVE_NONE;
+    }
+    return code;
+}
+
+static enum atl_code copy_volumes_at_rest(struct compute_move_source *source, struct atl_error *err)
+{
+    enum atl_code code = copy_idle_volumes(source, err);
+    return code == ATL_OK ? copy_snapshots(source, err) : code;
+}
+
 static enum atl_code transfer_live_state(struct compute_move_source *source, struct atl_error *err)
 {
     return source->input.running ? compute_move_source_transfer(source, err) : ATL_OK;
@@ -492,7 +512,7 @@ static const struct {
     {check_target, COMPUTE_CRASH_VM_CHECKED},
     {lock_guest, COMPUTE_CRASH_VM_LOCKED},
     {prepare_target, COMPUTE_CRASH_VM_PREPARED},
-    {copy_idle_volumes, COMPUTE_CRASH_VM_COPIED},
+    {copy_volumes_at_rest, COMPUTE_CRASH_VM_COPIED},
     {transfer_live_state, COMPUTE_CRASH_VM_SENT},
     {compute_move_source_hand_over, COMPUTE_CRASH_VM_HANDED_OVER},
 };

@@ -104,6 +104,74 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
                           : code;
 }
 
+static enum atl_code receive_snapshot(struct compute_vm_task *worker,
+                                      const struct compute_move_volume *volume, const char *to_volid,
+                                      const char *name, const Atoll__Storage__V1__ReceiveReply **ret_reply,
+                                      struct atl_error *err)
+{
+    struct atl_arena *arena = &worker->arena;
+    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    const ProtobufCMessage *output = NULL;
+    request.storage = atl_arena_strdup(arena, volume->to_storage);
+    request.vmid = worker->spec->vmid;
+    pb_storage_receive_request_set_purpose(&request, "images");
+    request.format = atl_arena_strdup(arena, volume->format);
+    request.size_bytes = volume->size_bytes;
+    request.snapshot = pb_storage_snapshot_request_new(arena);
+    pb_storage_snapshot_request_copy_volid(request.snapshot, arena, to_volid);
+    pb_storage_snapshot_request_copy_name(request.snapshot, arena, name);
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = worker->spec->move->peer};
+    enum atl_code code = atl_task_call_at(worker->task, &call, arena, &output, err);
+    *ret_reply = (const void *)output;
+    return code;
+}
+
+/* A receiver without a sender ends by itself. */
+static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct compute_move_volume *volume,
+                                   const char *to_volid, const char *name, uint64_t limit_kib_s,
+                                   struct atl_error *err)
+{
+    const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
+    const ProtobufCMessage *output = NULL;
+    enum atl_code code = receive_snapshot(worker, volume, to_volid, name, &receiver, err);
+    if (code != ATL_OK)
+        return code;
+    if (strcmp(receiver->volid, to_volid) != 0)
+        return atl_fail(err, ATL_E_STATE, volume->name,
+                        "the target cannot receive snapshots; upgrade it first");
+    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    request.volid = atl_arena_strdup(&worker->arena, volume->volid);
+    request.offer = receiver->offer;
+    request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);
+    pb_storage_send_request_copy_snapshot(&request, &worker->arena, name);
+    pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
+    code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
+                         &output, err);
+    if (code != ATL_OK)
+        return code;
+    const struct compute_volume_copy copy = {((const Atoll__Storage__V1__SendReply *)output)->job,
+                                             volume->name, 1, 0};
+    code = compute_guest_wait_copy(&worker->guest, &copy, err);
+    if (code != ATL_OK)
+        compute_guest_cancel_copy(&worker->guest, copy.job);
+    return code;
+}
+
+enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
+                                          const struct compute_move_volume *volume, const char *to_volid,
+                                          uint64_t limit_kib_s, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (const char **name =
+             compute_move_snapshots_beside(&worker->file, worker->spec->vmid, volume, &worker->arena);
+         code == ATL_OK && *name != NULL; name++) {
+        atl_task_log(worker->task, "%s: copying snapshot '%s'", volume->name, *name);
+        code = send_snapshot(worker, volume, to_volid, *name, limit_kib_s, err);
+    }
+    return code;
+}
+
 /* --- both --- */
 
 enum atl_code compute_move_jobs_done(struct compute_vm_task *worker, const struct compute_move_jobs *jobs,

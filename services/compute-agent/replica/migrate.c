@@ -67,7 +67,7 @@ enum atl_code compute_replica_plan_move(struct compute_move_source *source, stru
     if (code == ATL_OK && !has_snapshots(&worker->file))
         mark_volumes(source, replica);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
-        if (source->input.volumes[i].generation != NULL)
+        if (!source->input.volumes[i].shared && !source->input.volumes[i].is_path)
             code = compute_replica_check_no_clones(&worker->guest, worker->guest.node,
                                                    source->input.volumes[i].volid, err);
     return code;

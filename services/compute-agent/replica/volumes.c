@@ -112,9 +112,9 @@ enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest, 
     if (code != ATL_OK || reply->used_by == 0)
         return code;
     return atl_fail(err, ATL_E_STATE, NULL,
-                    "'%s' cannot become a replica on node '%s': guest %" PRIu32
+                    "node '%s' still needs '%s': guest %" PRIu32
                     " is a linked clone of it; move that guest's disk first",
-                    volid, node, reply->used_by);
+                    node, volid, reply->used_by);
 }
 
 void compute_replica_unstage(struct compute_guest_task *guest, char *volid)

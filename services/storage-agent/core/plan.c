@@ -105,7 +105,10 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
         (void)snprintf(file, sizeof file, "%s.%s", options->name, ending);
     plan.volume = (struct storage_volume){.content = STORAGE_IMAGES, .format = format, .vmid = options->vmid};
     if (!plan.next_free) {
-        code = check_name(file, options->vmid, format, err);
+        char base[32];
+        const int length = snprintf(base, sizeof base, "base-%u-disk-", options->vmid);
+        if (!options->takes_base || strncmp(file, base, (size_t)length) != 0)
+            code = check_name(file, options->vmid, format, err);
         if (code != ATL_OK)
             return code;
         if (!storage_volume_of_file(STORAGE_IMAGES, options->vmid, file, &plan.volume))

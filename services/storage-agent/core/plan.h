@@ -15,6 +15,7 @@ struct storage_alloc_options {
     const char *format; /* NULL: from the name's extension, or the storage's default */
     const char *name;   /* "vm-100-disk-7.qcow2", extension optional; NULL: next free name */
     uint64_t size_bytes;
+    bool takes_base; /* the name may be that of a base volume */
 };
 
 struct storage_plan {

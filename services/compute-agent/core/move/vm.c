@@ -158,6 +158,24 @@ static const char **finish_names(struct names *names)
     return names->items;
 }
 
+const char **compute_move_snapshots_beside(const struct compute_file *file, uint32_t vmid,
+                                           const struct compute_move_volume *volume, struct atl_arena *arena)
+{
+    struct names names = {.arena = arena};
+    if (volume->is_memory || volume->format == NULL || strcmp(volume->format, "raw") != 0)
+        return finish_names(&names);
+    for (size_t i = 1; i < file->count; i++) {
+        const struct atl_section *section = &file->sections[i];
+        if (!compute_snapshots_is_snapshot(section) ||
+            compute_section_settings(section, arena)->snapstate != NULL)
+            continue;
+        for (const char **volid = compute_section_volumes(section, vmid, arena); *volid != NULL; volid++)
+            if (strcmp(*volid, volume->volid) == 0)
+                append_name(&names, section->name);
+    }
+    return finish_names(&names);
+}
+
 const char **compute_move_devices(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {
     struct names names = {.arena = arena};

@@ -46,6 +46,10 @@ struct compute_move_volume {
 struct compute_move_volume *compute_move_volumes(const struct compute_file *file, struct atl_arena *arena,
                                                  size_t *ret_count);
 
+/* The snapshots that are copies next to the volume, such as those of an EFI disk; NULL-terminated. */
+const char **compute_move_snapshots_beside(const struct compute_file *file, uint32_t vmid,
+                                           const struct compute_move_volume *volume, struct atl_arena *arena);
+
 struct compute_move_name {
     const char *from; /* NULL ends a list */
     const char *to;

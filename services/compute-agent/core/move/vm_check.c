@@ -17,10 +17,11 @@ static void plan_local(const struct compute_move_input *input, struct compute_mo
         volume->move = COMPUTE_MOVE_COPY;
     else if (volume->cloudinit)
         volume->move = COMPUTE_MOVE_RECREATE;
-    else if (volume->generation == NULL &&
-             (compute_volume_is_base(volume->volid) || compute_volume_is_linked(volume->volid)))
+    else if (volume->generation == NULL && compute_volume_is_linked(volume->volid))
         atl_errors_add(errors, volume->name,
-                       "'%s' is a local base volume or linked clone; move the disk or make a full clone",
+                       "'%s' is a local linked clone; move the disk or make a full clone", volume->volid);
+    else if (volume->generation == NULL && compute_volume_is_base(volume->volid) && input->running)
+        atl_errors_add(errors, volume->name, "cannot migrate the base volume '%s' while the guest is running",
                        volume->volid);
     else if (volume->cdrom)
         atl_errors_add(errors, volume->name, "the image '%s' is on the local storage '%s'; eject it first",
@@ -162,15 +163,12 @@ static bool is_shared_storage(const struct compute_move_input *input, const char
     return false;
 }
 
-/* A transfer takes along the memory, and the snapshots inside the qcow2 images that the guest still has. */
+/* A transfer takes along the memory, and the snapshots of the volumes that the guest still has. */
 static bool moves_with_snapshots(const struct compute_move_input *input, const char *volid)
 {
-    for (size_t i = 0; i < input->volume_count; i++) {
-        const struct compute_move_volume *volume = &input->volumes[i];
-        if (strcmp(volume->volid, volid) == 0)
-            return volume->is_memory || volume->move != COMPUTE_MOVE_COPY || volume->format == NULL ||
-                   strcmp(volume->format, "qcow2") == 0;
-    }
+    for (size_t i = 0; i < input->volume_count; i++)
+        if (strcmp(input->volumes[i].volid, volid) == 0)
+            return true;
     return is_shared_storage(input, volid) || strstr(volid, "-cloudinit") != NULL;
 }
 
