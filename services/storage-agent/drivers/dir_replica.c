@@ -272,8 +272,9 @@ static bool has_expired(const char *name, uint32_t vmid)
 static bool is_kept(const char *name, char *const *keep, size_t keep_count)
 {
     for (size_t i = 0; i < keep_count; i++) {
-        const char *file = strrchr(keep[i], '/');
-        if (file != NULL && strncmp(name, file + 1, strlen(file + 1)) == 0)
+        const char *slash = strrchr(keep[i], '/');
+        const char *file = slash != NULL ? slash + 1 : NULL;
+        if (file != NULL && strncmp(name, file, strlen(file)) == 0)
             return true;
     }
     return false;

@@ -239,6 +239,16 @@ static bool is_modern_windows(const char *os)
     return strcmp(os, "win7") != 0 && strncmp(os, "win", 3) == 0;
 }
 
+static void add_enlightenments(const struct compute_guest *guest, const Atoll__Qemu__V1__Cpu *cpu,
+                               struct atl_buf *option)
+{
+    atl_buf_text(option, ",hv-time=on,hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff");
+    if (is_modern_windows(guest->config->ostype))
+        atl_buf_text(option, ",hv-vpindex=on,hv-runtime=on,hv-synic=on,hv-stimer=on,hv-reset=on");
+    if (cpu->hv_vendor_id != NULL)
+        atl_buf_printf(option, ",hv-vendor-id=%s", cpu->hv_vendor_id);
+}
+
 /* This option replaces libvirt's, so it repeats what compute_xml_cpu() and compute_xml_features() write. */
 const char *compute_cpu_option(const struct compute_guest *guest)
 {
@@ -259,13 +269,8 @@ const char *compute_cpu_option(const struct compute_guest *guest)
         atl_buf_printf(&option, ",phys-bits=%s", bits);
     if (kvm && cpu->hidden)
         atl_buf_text(&option, ",kvm=off");
-    if (kvm && compute_is_windows(guest->config)) {
-        atl_buf_text(&option, ",hv-time=on,hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff");
-        if (is_modern_windows(guest->config->ostype))
-            atl_buf_text(&option, ",hv-vpindex=on,hv-runtime=on,hv-synic=on,hv-stimer=on,hv-reset=on");
-        if (cpu->hv_vendor_id != NULL)
-            atl_buf_printf(&option, ",hv-vendor-id=%s", cpu->hv_vendor_id);
-    }
+    if (kvm && compute_is_windows(guest->config))
+        add_enlightenments(guest, cpu, &option);
     /* White space or a quote would let a user add options. */
     return strpbrk(option.data + strlen("-cpu "), " \t\r\n'\"\\") == NULL
                ? atl_arena_format(guest->arena, "%s ", option.data)
