@@ -50,11 +50,15 @@ static void act_on_watchdog(struct lrm *lrm, const Atoll__Ha__V1__LrmView *view,
     if (plan->has_feed_until_ms)
         (void)atl_watchdog_feed(lrm->watchdog, plan->feed_until_ms);
     bool again = lrm->arm_requested_ms != 0 && view->now_ms - lrm->arm_requested_ms < times.renew_ms;
-    if (plan->arm && !again) { /* same deadline as a feed, within the times of the lock */
+    /*
+     * Arming has the same deadline as a feed. The cache may show a new lock before the reply that sets this
+     * deadline, and a refusal would then pass for a broken watchdog.
+     */
+    const uint64_t good_until = plan->arm ? lrm_lock_good_until(lrm, view, times.feed_horizon_ms) : 0;
+    if (good_until > view->now_ms && !again) {
         const Atoll__Ha__V1__NodeLock *lock = view->lock;
         lrm->arm_requested_ms = view->now_ms;
-        (void)atl_watchdog_arm(lrm->watchdog, smaller(times.watchdog_ms, lock->watchdog_ms),
-                               lrm_lock_good_until(lrm, view, times.feed_horizon_ms));
+        (void)atl_watchdog_arm(lrm->watchdog, smaller(times.watchdog_ms, lock->watchdog_ms), good_until);
     }
     if (plan->disarm)
         (void)atl_watchdog_disarm(lrm->watchdog);
