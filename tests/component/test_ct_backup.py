@@ -426,7 +426,7 @@ class Archives(Case):
             self.refused("Sys.Modify", self.start_restore, 121, self.pack(121, f"unprivileged: 1\n{line}\n"), user)
         self.refused("privileged container", self.start_restore, 121, self.pack(121, ""), user)
         self.refused("/vms/122, VM.Backup", self.start_restore, 121, self.pack(122, "unprivileged: 1\n"), user)
-        self.refused("root@pam", self.start_restore, 121, str(path_of(self.pack(121, ""))), user)
+        self.refused("for a path of the host", self.start_restore, 121, str(path_of(self.pack(121, ""))), user)
         volid = self.pack(121, "lxc.mount.entry: /etc host none bind 0 0\nmp0: local:1/vm-1-disk-0.raw,mp=/a,size=16M\n")
         upid = self.start_restore(121, volid, user, unprivileged=1)
         self.assertEqual(status_of(upid), "WARNINGS: 1", log_of(upid))
