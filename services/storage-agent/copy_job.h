@@ -30,6 +30,7 @@ struct storage_copy {
     void *op;                               /* in arena: more input of act() */
     uint32_t import_vmid;                   /* StopImports for this guest cancels the job; 0: none */
     bool is_moving;                         /* to or from another node */
+    bool flattens;                          /* the sent volume is a linked clone */
     bool makes_base;                        /* the received volume is that of a template */
     bool runs_unpolled;                     /* needs no polling, because the caller polls the sending node */
     struct atl_stream_offer offer;          /* to another node */

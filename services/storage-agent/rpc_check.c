@@ -37,6 +37,32 @@ static enum atl_code inspect_volume(struct storage_job *job, const char *volid, 
     return ATL_OK;
 }
 
+struct listing {
+    struct storage_job *job;
+    Atoll__Cluster__V1__InspectReply *reply;
+    size_t capacity;
+};
+
+static bool add_disk(const struct storage_volume *volume, const struct storage_info *info, void *user)
+{
+    (void)info;
+    struct listing *listing = user;
+    struct atl_arena *arena = &listing->job->arena;
+    pb_cluster_inspect_reply_add_disk(listing->reply, arena, &listing->capacity,
+                                      atl_arena_strdup(arena, storage_volume_to_text(volume, arena)));
+    return true;
+}
+
+/* A storage that fails shows in the findings of its guests. */
+static void list_disks(struct storage_job *job, Atoll__Cluster__V1__InspectReply *reply)
+{
+    struct listing listing = {.job = job, .reply = reply};
+    for (size_t i = 0; i < job->config.count; i++)
+        if (storage_job_storage(job, job->config.storages[i].id, STORAGE_CONTENTS) == ATL_OK &&
+            !job->driver->is_backup_server && job->driver->activate(job->storage, NULL) == ATL_OK)
+            (void)job->driver->list(job->storage, STORAGE_IMAGES, 0, add_disk, &listing, NULL);
+}
+
 static void inspect_volumes(struct storage_job *job)
 {
     const Atoll__Cluster__V1__InspectRequest *params = (const void *)job->input;
@@ -54,6 +80,8 @@ static void inspect_volumes(struct storage_job *job)
             seen->holds = atl_arena_strdup(&job->arena, holds);
         reply->volume[reply->n_volume++] = seen;
     }
+    if (params->lists_disks)
+        list_disks(job, reply);
     job->code = ATL_OK;
     job->output = &reply->base;
 }

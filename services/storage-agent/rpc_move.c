@@ -21,9 +21,11 @@ enum { MOVES_MAX = 16, ANSWER_MAX = 600, FOLDER_CHUNK = 1 << 16 /* pipe capacity
 #define CHANNEL         "volume"
 #define CONNECT_TIMEOUT (30 * ATL_SECOND)
 #define IDLE_TIMEOUT    (60 * ATL_SECOND)
-#define RESULT_TIMEOUT  (600 * ATL_SECOND) /* the receiver must flush its page cache */
-#define FINISH_TIMEOUT  (5 * ATL_SECOND)
-#define LENGTH_LIMIT    (2 * STORAGE_SIZE_MAX) /* a qcow2 file includes its snapshots */
+/* The sender may first flatten a disk of any size. The stream's probes notice a dead node. */
+#define FIRST_TIMEOUT  (INT64_MAX / 4)
+#define RESULT_TIMEOUT (600 * ATL_SECOND) /* the receiver must flush its page cache */
+#define FINISH_TIMEOUT (5 * ATL_SECOND)
+#define LENGTH_LIMIT   (2 * STORAGE_SIZE_MAX) /* a qcow2 file includes its snapshots */
 
 /* One end of a transfer. Runs in a pool thread. */
 struct move {
@@ -228,6 +230,23 @@ static enum atl_code send_folder(struct move *move, struct atl_error *err)
     return code == ATL_OK ? send_end(move, length, err) : code;
 }
 
+/* The receiver gets an image that needs no base. It is a temporary file here. */
+static enum atl_code send_linked_clone(struct move *move, struct atl_error *err)
+{
+    struct storage_copy *copy = move->copy;
+    const struct storage_folder_copy control = {.cancel = &copy->cancel};
+    struct storage_slot flat = {.fd = -1};
+    enum atl_code code = copy->driver->flatten(copy->storage, &copy->slot.volume, &control, &flat, err);
+    storage_close_fd(&copy->source);
+    copy->source = flat.fd;
+    move->started_at = atl_clock_monotonic();
+    if (code == ATL_OK)
+        code = send_file(move, err);
+    copy->source = -1;
+    copy->driver->discard(copy->storage, &flat);
+    return code;
+}
+
 static void send_volume(struct storage_copy *copy)
 {
     struct move *move = move_new(copy);
@@ -235,6 +254,8 @@ static void send_volume(struct storage_copy *copy)
     enum atl_code code = atl_stream_connect_until(&copy->offer, CHANNEL, &wait, &move->stream, &copy->err);
     if (code == ATL_OK && copy->source_format == STORAGE_SUBVOL)
         code = send_folder(move, &copy->err);
+    else if (code == ATL_OK && copy->flattens)
+        code = send_linked_clone(move, &copy->err);
     else if (code == ATL_OK)
         code = send_file(move, &copy->err);
     if (code == ATL_OK)
@@ -276,8 +297,9 @@ static enum atl_code receive_chunks(struct move *move, uint64_t limit, uint64_t 
     struct storage_volume_chunk chunk = {0};
     uint8_t digest[STORAGE_VOLUME_CHUNK_DIGEST];
     for (uint64_t from = 0;; from = chunk.offset + chunk.length) {
-        enum atl_code code = atl_stream_read_all(move->stream, move->buffer, STORAGE_VOLUME_CHUNK_HEAD,
-                                                 atl_clock_monotonic() + IDLE_TIMEOUT, err);
+        enum atl_code code =
+            atl_stream_read_all(move->stream, move->buffer, STORAGE_VOLUME_CHUNK_HEAD,
+                                atl_clock_monotonic() + (from == 0 ? FIRST_TIMEOUT : IDLE_TIMEOUT), err);
         if (code == ATL_OK)
             code = storage_volume_chunk_unpack(move->buffer, from, limit, &chunk, err);
         if (code == ATL_OK)
@@ -585,7 +607,14 @@ static void prepare_send(struct storage_job *job)
         job->code = storage_replica_open(job, replica, &copy->source, &copy->source_format);
     else if (job->code == ATL_OK)
         job->code = open_sent(job, copy);
-    if (job->code == ATL_OK && copy->source_format != STORAGE_SUBVOL)
+    if (job->code != ATL_OK || copy->source_format == STORAGE_SUBVOL)
+        return;
+    struct storage_image image = {0};
+    copy->flattens = replica == NULL && copy->slot.volume.parent[0] != '\0' &&
+                     storage_read_image(copy->source, copy->source_format, &image, NULL) == ATL_OK &&
+                     image.has_external_files;
+    copy->size_bytes = image.size_bytes;
+    if (!copy->flattens)
         job->code = storage_copy_read_source(copy, copy->slot.volume.name, &job->err);
 }
 

@@ -5,70 +5,6 @@
 #include "rpc_replica.h"
 #include "storage.h"
 
-static enum storage_purpose purpose_of(const char *text)
-{
-    if (strcmp(text, "rootdir") == 0)
-        return STORAGE_FOR_ROOTDIR;
-    return strcmp(text, "cloudinit") == 0 ? STORAGE_FOR_CLOUDINIT : STORAGE_FOR_IMAGES;
-}
-
-/* --- Alloc --- */
-
-static void answer_alloc(struct storage_job *job, const struct storage_volume *volume)
-{
-    struct storage_info info;
-    job->code = job->driver->inspect(job->storage, volume, &info, &job->err);
-    if (job->code != ATL_OK)
-        return;
-    Atoll__Storage__V1__AllocatedVolume *reply = pb_storage_allocated_volume_new(&job->arena);
-    reply->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(volume, &job->arena));
-    reply->path = atl_arena_strdup(&job->arena, storage_volume_path(job->storage, volume, &job->arena));
-    reply->format = atl_arena_strdup(&job->arena, storage_format_to_text(volume->format));
-    reply->size_bytes = info.size_bytes;
-    job->output = &reply->base;
-}
-
-static void allocate_volume(struct storage_job *job)
-{
-    const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
-    const struct storage_plan *plan = job->extra;
-    struct storage_fs_options fs = {.filesystem = request->filesystem, .root_id = request->root_id};
-    struct storage_volume volume;
-    job->code = job->driver->activate(job->storage, &job->err);
-    if (job->code == ATL_OK)
-        job->code = job->driver->alloc(job->storage, plan, &fs, &volume, &job->err);
-    if (job->code == ATL_E_EXISTS && request->has_keep && request->keep)
-        answer_alloc(job, &plan->volume);
-    else if (job->code == ATL_OK)
-        answer_alloc(job, &volume);
-}
-
-static void rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const Atoll__Storage__V1__AllocRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
-    if (job == NULL)
-        return;
-    struct storage_alloc_options options = {.vmid = params->vmid,
-                                            .purpose = purpose_of(params->purpose),
-                                            .format = params->format,
-                                            .name = params->name,
-                                            .size_bytes = params->size_bytes};
-    struct storage_plan *plan = atl_arena_new(&job->arena, struct storage_plan);
-    job->extra = plan;
-    if (storage_job_storage(job, params->storage,
-                            options.purpose == STORAGE_FOR_ROOTDIR ? STORAGE_ROOTDIR : STORAGE_IMAGES) ==
-        ATL_OK)
-        job->code = storage_plan_alloc(job->storage, &options, plan, &job->err);
-    if (job->code == ATL_OK && params->filesystem != NULL && plan->volume.format != STORAGE_RAW)
-        job->code = atl_fail(&job->err, ATL_E_INVALID, "filesystem",
-                             "only raw volumes can be formatted with a file system");
-    if (job->code != ATL_OK)
-        storage_job_fail(job);
-    else
-        storage_job_submit(job, allocate_volume);
-}
-
 /* --- Path, Prepare and Release --- */
 
 static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
@@ -382,7 +318,7 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
 void storage_serve_volumes(struct storage_agent *agent)
 {
     static const struct atl_handler handlers[] = {
-        {"Alloc", rpc_alloc},
+        {"Alloc", storage_rpc_alloc},
         {"Import", storage_rpc_import},
         {"ImportWait", storage_rpc_import_wait},
         {"ImportCancel", storage_rpc_import_cancel},

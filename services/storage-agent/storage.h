@@ -144,6 +144,7 @@ void storage_rpc_upload_open(struct atl_request *request, const ProtobufCMessage
 void storage_rpc_upload_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_import_wait(struct atl_request *request, const ProtobufCMessage *input, void *user);
+void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_import_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user);

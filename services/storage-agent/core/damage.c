@@ -6,6 +6,7 @@
 
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/report.h"
+#include "core/unlisted.h"
 #include "pure/lines.h"
 #include "pure/replica_record.h"
 
@@ -39,6 +40,7 @@ struct storage_damage {
     struct guest_info *guests;
     const char **nodes;
     size_t node_count;
+    struct storage_unlisted unlisted;
     Atoll__Cluster__V1__GuestCheckReply reply;
 };
 
@@ -48,7 +50,7 @@ struct storage_damage *storage_damage_new(const struct storage_uses *uses, const
     struct atl_arena *arena = uses->arena;
     struct storage_damage *damage = atl_arena_new(arena, struct storage_damage);
     damage->arena = arena;
-    damage->uses = uses;
+    damage->uses = damage->unlisted.uses = uses;
     damage->nodes = atl_arena_copy(arena, nodes, node_count * sizeof *nodes);
     damage->node_count = node_count;
     damage->use_infos = atl_arena_array(arena, struct use_info, uses->count + 1);
@@ -86,6 +88,7 @@ void storage_damage_read_replicas(struct storage_damage *damage, const struct st
                                   const void *bytes, size_t size)
 {
     damage->guests[guest->index].replicas = atl_replica_read(bytes, size, damage->arena);
+    storage_unlisted_read_replicas(&damage->unlisted, bytes, size);
 }
 
 /* --- queries and replies --- */
@@ -109,6 +112,7 @@ Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct stor
 {
     Atoll__Cluster__V1__InspectRequest *request = pb_cluster_inspect_request_new(damage->arena);
     size_t capacity = 0;
+    pb_cluster_inspect_request_set_lists_disks(request, round == STORAGE_ROUND_OWN);
     for (size_t i = 0; i < damage->uses->count; i++) {
         const struct storage_use *use = &damage->uses->items[i];
         if (!is_queried(damage, use->guest, round, node) || !is_inspected(use))
@@ -187,6 +191,7 @@ void storage_damage_add_reply(struct storage_damage *damage, enum storage_round 
                               const Atoll__Cluster__V1__InspectReply *reply)
 {
     size_t next = 0;
+    storage_unlisted_add(&damage->unlisted, node, reply);
     for (size_t i = 0; i < damage->uses->guest_count; i++) {
         const struct storage_guest *guest = damage->uses->guests[i];
         bool has_all = true;
@@ -553,6 +558,7 @@ Atoll__Cluster__V1__GuestCheckReply *storage_damage_finish(struct storage_damage
     find_conflicts(damage);
     for (size_t i = 0; i < count; i++)
         report_guest(damage, guests[i]);
+    storage_unlisted_finish(&damage->unlisted, &damage->reply);
     damage->reply.has_guests = damage->reply.has_problems = true;
     damage->reply.guests = (uint32_t)count;
     damage->reply.report = storage_report_text(&damage->reply, damage->arena);

@@ -217,3 +217,17 @@ enum storage_content storage_volume_shown_as(const struct storage_volume *volume
     bool folder = volume->content == STORAGE_IMAGES && owner_is_container && volume->format == STORAGE_RAW;
     return folder ? STORAGE_ROOTDIR : volume->content;
 }
+
+uint64_t storage_plan_step(const struct storage_definition *storage, enum storage_format format,
+                           uint64_t size_bytes)
+{
+    enum { STEPS_MAX = 100, MIB = 1 << 20 };
+    const bool writes_data = storage->preallocation > STORAGE_PREALLOCATE_METADATA;
+    const bool writes_tables =
+        storage->preallocation == STORAGE_PREALLOCATE_METADATA && format == STORAGE_QCOW2;
+    if ((format != STORAGE_RAW && format != STORAGE_QCOW2) || (!writes_data && !writes_tables))
+        return size_bytes;
+    const uint64_t least = writes_data ? UINT64_C(128) << 20 : UINT64_C(256) << 30;
+    const uint64_t share = (size_bytes / STEPS_MAX / MIB + 1) * MIB;
+    return share > least ? share : least;
+}

@@ -52,6 +52,18 @@ static void add_finding(struct atl_buf *out, const Atoll__Cluster__V1__GuestFind
     atl_buf_char(out, '\n');
 }
 
+static void add_unlisted(struct atl_buf *out, const Atoll__Cluster__V1__GuestCheckReply *reply)
+{
+    if (reply->n_unlisted == 0)
+        return;
+    atl_buf_text(out, "Disks that no guest uses:\n");
+    for (size_t i = 0; i < reply->n_unlisted; i++)
+        atl_buf_printf(out, "    %s on %s\n", reply->unlisted[i]->volid, reply->unlisted[i]->node);
+    add_paragraph(out, "A running task or another program may need them. Otherwise remove them with pvesm "
+                       "free on that node.");
+    atl_buf_char(out, '\n');
+}
+
 char *storage_report_text(const Atoll__Cluster__V1__GuestCheckReply *reply, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -62,6 +74,7 @@ char *storage_report_text(const Atoll__Cluster__V1__GuestCheckReply *reply, stru
         add_paragraph(&out, reply->unchecked[i]->reason);
         atl_buf_char(&out, '\n');
     }
+    add_unlisted(&out, reply);
     atl_buf_printf(&out, "%u guest%s, %u problem%s found.", reply->guests, reply->guests == 1 ? "" : "s",
                    reply->problems, reply->problems == 1 ? "" : "s");
     if (reply->problems > reply->n_findings)

@@ -165,7 +165,8 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
 {
     struct stat st;
     struct storage_info info = {0};
-    if (fstatat(folder, volume->file, &st, AT_SYMLINK_NOFOLLOW) < 0 || S_ISLNK(st.st_mode))
+    if (fstatat(folder, volume->file, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        dir_is_placeholder(folder, volume->file, &st))
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' does not exist", volume->name);
     bool is_folder = volume->format == STORAGE_SUBVOL;
     if (is_folder ? !S_ISDIR(st.st_mode) : !S_ISREG(st.st_mode))
@@ -218,7 +219,8 @@ static enum atl_code dir_open(const struct storage_definition *storage, const st
     if (folder >= 0 && fd < 0 && errno != ENOENT && errno != ELOOP)
         return dir_fail(err, "cannot open", volume->name);
     mode_t requested = volume->format == STORAGE_SUBVOL ? S_IFDIR : S_IFREG;
-    if (fd < 0 || fstat(fd, &st) < 0 || (st.st_mode & S_IFMT) != requested)
+    if (fd < 0 || fstat(fd, &st) < 0 || (st.st_mode & S_IFMT) != requested ||
+        dir_is_placeholder(folder, volume->file, &st))
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", storage->id, volume->name);
     *ret_fd = ATL_STEAL_FD(fd);
     return ATL_OK;
@@ -356,6 +358,8 @@ const struct storage_driver storage_driver_dir = {
     .open = dir_open,
     .alloc = dir_alloc,
     .reserve = dir_reserve,
+    .fill = dir_fill,
+    .flatten = dir_flatten,
     .receive = dir_receive,
     .resume = dir_resume,
     .commit = dir_commit,

@@ -3,12 +3,14 @@
  * the storage.
  *
  * Files being created or removed have temporary names that begin with ".atoll-NODE-". A symbolic link to such
- * a file reserves the volume's name until the data is complete.
+ * a file reserves the volume's name until the data is complete. A file system without links gets a small file
+ * that names it.
  */
 #ifndef STORAGE_DRIVERS_DIR_H
 #define STORAGE_DRIVERS_DIR_H
 
 #include <dirent.h>
+#include <sys/stat.h>
 
 #include "drivers/driver.h"
 
@@ -48,6 +50,11 @@ void dir_temporary_name(char *name, size_t size);
 /* True for a temporary name of this node's agent. */
 bool dir_temporary_ours(const char *name);
 
+/* Reads the temporary name for which `name` is reserved. Returns false if it is no placeholder. */
+bool dir_read_placeholder(int folder, const char *name, char *ret_temporary, size_t size);
+/* st: the status of `name`. Every symbolic link counts. */
+bool dir_is_placeholder(int folder, const char *name, const struct stat *st);
+
 /* Converts errno to an error. A full disk or exceeded quota gives ATL_E_LIMIT. */
 enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name);
 
@@ -61,6 +68,9 @@ enum atl_code dir_alloc(const struct storage_definition *storage, const struct s
                         struct atl_error *err);
 enum atl_code dir_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
                           struct storage_slot *ret_slot, struct atl_error *err);
+enum atl_code dir_fill(const struct storage_definition *storage, const struct storage_slot *slot,
+                       uint64_t size_bytes, const struct storage_fs_options *fs,
+                       const struct storage_folder_copy *control, struct atl_error *err);
 enum atl_code dir_receive(const struct storage_definition *storage, struct storage_slot *ret_slot,
                           struct atl_error *err);
 enum atl_code dir_resume(const struct storage_definition *storage, struct storage_slot *slot,
@@ -101,6 +111,8 @@ enum atl_code dir_find_snapshot(const struct storage_snapshot *snapshot, struct 
 enum atl_code dir_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err);
 enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const struct storage_slot *slot,
                                  struct atl_error *err);
+/* The snapshots of a qcow2 image in the order of their creation; NULL-terminated. */
+const char *const *dir_internal_snapshots(int fd, struct atl_arena *arena);
 /* Errors: ATL_E_LIMIT, with the needed and the free space. */
 enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t bytes,
                               struct atl_error *err);
@@ -116,6 +128,11 @@ enum atl_code dir_remove_snapshot_copies(int folder, const struct storage_volume
 enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err);
 /* Replaces or adds each bitmap of `from` in `to`. `to` lacks a bitmap that cannot be copied. */
 enum atl_code dir_copy_bitmaps(int from, int to, struct atl_error *err);
+
+/* dir_flatten.c */
+enum atl_code dir_flatten(const struct storage_definition *storage, const struct storage_volume *volume,
+                          const struct storage_folder_copy *control, struct storage_slot *ret_slot,
+                          struct atl_error *err);
 
 /* dir_clone.c */
 struct storage_location dir_locate(const struct storage_definition *storage,

@@ -13,7 +13,9 @@
 
 #include "run.h"
 
-enum { VOLUME_MODE = 0640, NAME_TRIES = 100 };
+#define PLACEHOLDER_HEAD "Atoll is writing this volume in "
+
+enum { VOLUME_MODE = 0640, NAME_TRIES = 100, PLACEHOLDER_MAX = 256 };
 static const atl_ns tool_timeout = 50 * ATL_SECOND;
 
 void dir_temporary_name(char *name, size_t size)
@@ -66,6 +68,42 @@ struct reserve_op {
     const char *temporary; /* NULL: create a folder */
 };
 
+bool dir_read_placeholder(int folder, const char *name, char *ret_temporary, size_t size)
+{
+    char text[PLACEHOLDER_MAX] = "";
+    struct stat st;
+    if (readlinkat(folder, name, text, sizeof text - 1) > 0)
+        return atl_copy(ret_temporary, size, text);
+    if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
+        st.st_size >= PLACEHOLDER_MAX)
+        return false;
+    ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 &&
+           strncmp(text, PLACEHOLDER_HEAD, strlen(PLACEHOLDER_HEAD)) == 0 &&
+           atl_copy(ret_temporary, size, text + strlen(PLACEHOLDER_HEAD));
+}
+
+bool dir_is_placeholder(int folder, const char *name, const struct stat *st)
+{
+    char temporary[PLACEHOLDER_MAX];
+    return S_ISLNK(st->st_mode) || (S_ISREG(st->st_mode) && st->st_size < PLACEHOLDER_MAX &&
+                                    dir_read_placeholder(folder, name, temporary, sizeof temporary));
+}
+
+static int create_placeholder_file(const struct reserve_op *reserve_op, const char *file)
+{
+    ATL_CLOSE_AT_EXIT int fd =
+        openat(reserve_op->folder, file, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, VOLUME_MODE);
+    if (fd < 0)
+        return -1;
+    if (dprintf(fd, PLACEHOLDER_HEAD "%s", reserve_op->temporary) > 0)
+        return 0;
+    const int reason = errno;
+    (void)unlinkat(reserve_op->folder, file, 0);
+    errno = reason;
+    return -1;
+}
+
 static int create_placeholder(const struct reserve_op *reserve_op, const char *file)
 {
     if (reserve_op->temporary == NULL)
@@ -75,7 +113,12 @@ static int create_placeholder(const struct reserve_op *reserve_op, const char *f
         errno = EEXIST;
         return -1;
     }
-    return symlinkat(reserve_op->temporary, reserve_op->folder, file);
+    if (symlinkat(reserve_op->temporary, reserve_op->folder, file) == 0)
+        return 0;
+    /* exFAT and SMB have no links */
+    return errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP
+               ? create_placeholder_file(reserve_op, file)
+               : -1;
 }
 
 static enum atl_code reserve_name(const struct reserve_op *reserve_op, const struct storage_plan *requested,
@@ -187,9 +230,8 @@ static void slot_close(struct storage_slot *slot)
 static bool holds_name(int folder, const struct storage_slot *slot)
 {
     char target[sizeof slot->temporary];
-    ssize_t length = slot->reserved ? readlinkat(folder, slot->volume.file, target, sizeof target) : -1;
-    return length > 0 && (size_t)length == strlen(slot->temporary) &&
-           memcmp(target, slot->temporary, (size_t)length) == 0;
+    return slot->reserved && dir_read_placeholder(folder, slot->volume.file, target, sizeof target) &&
+           strcmp(target, slot->temporary) == 0;
 }
 
 /*
@@ -258,40 +300,65 @@ static const char *preallocation_text(enum storage_preallocation preallocation)
     return texts[preallocation];
 }
 
-/* A raw file without preallocation needs no tool. */
-static enum atl_code write_image(const struct storage_definition *storage, int fd, enum storage_format format,
-                                 uint64_t size, struct atl_error *err)
+static enum atl_code run_tool(const char *const *argv, int fd, const struct storage_folder_copy *control,
+                              struct atl_error *err)
 {
-    enum storage_preallocation preallocation = storage->preallocation;
-    if (format == STORAGE_RAW && preallocation <= STORAGE_PREALLOCATE_METADATA) {
-        if (ftruncate(fd, (off_t)size) < 0)
-            return dir_fail(err, "cannot set the size of the volume in", storage->path);
-        return ATL_OK;
-    }
-    char option[64];
-    char size_text[32];
-    (void)snprintf(option, sizeof option, "preallocation=%s", preallocation_text(preallocation));
-    (void)snprintf(size_text, sizeof size_text, "%" PRIu64, size);
-    const char *const with_option[] = {
-        "qemu-img", "create",          "-q",      "-f", storage_format_to_text(format), "-o",
-        option,     "/proc/self/fd/3", size_text, NULL};
-    const char *const plain[] = {"qemu-img",        "create",  "-q", "-f", storage_format_to_text(format),
-                                 "/proc/self/fd/3", size_text, NULL};
-    struct storage_run run = {.argv = format == STORAGE_VMDK ? plain : with_option,
-                              .fds = &fd,
-                              .fd_count = 1,
-                              .timeout = tool_timeout};
+    const struct storage_run run = {.argv = argv,
+                                    .fds = &fd,
+                                    .fd_count = 1,
+                                    .timeout = control == NULL ? tool_timeout : 0,
+                                    .cancel = control != NULL ? control->cancel : NULL};
     return storage_run(&run, err);
 }
 
-static enum atl_code write_filesystem(const struct storage_fs_options *fs, int fd, struct atl_error *err)
+/* qemu-img reports no progress, so the image grows in steps. A raw file without preallocation needs no tool.
+ */
+static enum atl_code write_image(const struct storage_definition *storage, const struct storage_slot *slot,
+                                 uint64_t size, const struct storage_folder_copy *control,
+                                 struct atl_error *err)
+{
+    const enum storage_format format = slot->volume.format;
+    if (format == STORAGE_RAW && storage->preallocation <= STORAGE_PREALLOCATE_METADATA)
+        return ftruncate(slot->fd, (off_t)size) < 0
+                   ? dir_fail(err, "cannot set the size of the volume in", storage->path)
+                   : ATL_OK;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *mode = preallocation_text(storage->preallocation);
+    const uint64_t step = control != NULL ? storage_plan_step(storage, format, size) : size;
+    enum atl_code code = ATL_OK;
+    for (uint64_t done = 0; code == ATL_OK && done < size;) {
+        const char *option =
+            atl_arena_format(&arena, done == 0 ? "-opreallocation=%s" : "--preallocation=%s", mode);
+        const char *command = done == 0 ? "create" : "resize";
+        done = size - done > step ? done + step : size;
+        const char *const argv[] = {"qemu-img",
+                                    command,
+                                    "-q",
+                                    "-f",
+                                    storage_format_to_text(format),
+                                    format != STORAGE_VMDK ? option : "--",
+                                    "/proc/self/fd/3",
+                                    atl_arena_format(&arena, "%" PRIu64, done),
+                                    NULL};
+        code = run_tool(argv, slot->fd, control, err);
+        if (control != NULL)
+            atomic_store(control->progress, (unsigned int)((double)done / (double)size * 10000));
+    }
+    return code;
+}
+
+enum atl_code dir_fill(const struct storage_definition *storage, const struct storage_slot *slot,
+                       uint64_t size_bytes, const struct storage_fs_options *fs,
+                       const struct storage_folder_copy *control, struct atl_error *err)
 {
     char option[96];
+    enum atl_code code = write_image(storage, slot, size_bytes, control, err);
+    if (code != ATL_OK || fs == NULL || fs->filesystem == NULL)
+        return code;
     (void)snprintf(option, sizeof option, "root_owner=%u:%u,nodiscard,lazy_itable_init=1,lazy_journal_init=1",
                    fs->root_id, fs->root_id);
     const char *const argv[] = {"mkfs.ext4", "-q", "-F", "-m", "0", "-E", option, "/proc/self/fd/3", NULL};
-    struct storage_run run = {.argv = argv, .fds = &fd, .fd_count = 1, .timeout = tool_timeout};
-    return storage_run(&run, err);
+    return run_tool(argv, slot->fd, control, err);
 }
 
 enum atl_code dir_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
@@ -309,9 +376,7 @@ enum atl_code dir_alloc(const struct storage_definition *storage, const struct s
     code = dir_reserve(storage, plan, &slot, err);
     if (code != ATL_OK)
         return code;
-    code = write_image(storage, slot.fd, plan->volume.format, plan->size_bytes, err);
-    if (code == ATL_OK && fs != NULL && fs->filesystem != NULL)
-        code = write_filesystem(fs, slot.fd, err);
+    code = dir_fill(storage, &slot, plan->size_bytes, fs, NULL, err);
     struct storage_volume volume = slot.volume;
     if (code == ATL_OK)
         code = dir_commit(storage, &slot, err);

@@ -219,7 +219,7 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
     *ret_existed = false;
     /* A link only reserves a name: the volume does not exist yet. */
     if (code == ATL_E_ABSENT || fstatat(folder, volume->file, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-        S_ISLNK(st.st_mode))
+        dir_is_placeholder(folder, volume->file, &st))
         return ATL_OK;
     code = dir_remove_snapshot_copies(folder, volume, err);
     if (code == ATL_OK)
@@ -258,9 +258,7 @@ static void sweep_folder(int folder)
     const struct dirent *entry = NULL;
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         char target[256];
-        ssize_t length = readlinkat(folder, entry->d_name, target, sizeof target - 1);
-        if (length > 0) {
-            target[length] = '\0';
+        if (dir_read_placeholder(folder, entry->d_name, target, sizeof target)) {
             if (dir_temporary_ours(target))
                 (void)unlinkat(folder, entry->d_name, 0);
         } else if (dir_temporary_ours(entry->d_name)) {

@@ -103,26 +103,34 @@ static uint64_t read_big_endian(const uint8_t *bytes, size_t size)
 }
 
 /* Reads the snapshot table itself, because qemu-img does not open an image that QEMU has locked. */
-static bool has_internal(int fd, const char *name)
+const char *const *dir_internal_snapshots(int fd, struct atl_arena *arena)
 {
-    enum { COUNT_AT = 60, ENTRY_SIZE = 40, SNAPSHOTS_MAX = 65536 };
-    uint8_t bytes[ENTRY_SIZE];
-    char found[64];
-    if (pread(fd, bytes, 12, COUNT_AT) != 12)
-        return false;
-    const uint64_t count = read_big_endian(bytes, 4);
+    enum { COUNT_AT = 60, ENTRY_SIZE = 40, SNAPSHOTS_MAX = 65536, NAME_BYTES_MAX = 255 };
+    uint8_t bytes[ENTRY_SIZE] = {0};
+    const uint64_t count = pread(fd, bytes, 12, COUNT_AT) == 12 ? read_big_endian(bytes, 4) : 0;
+    const char **names =
+        atl_arena_array(arena, const char *, (count < SNAPSHOTS_MAX ? count : SNAPSHOTS_MAX) + 1);
     uint64_t at = read_big_endian(bytes + 4, 8);
-    for (uint64_t i = 0; i < count && i < SNAPSHOTS_MAX && at < INT64_MAX / 2; i++) {
+    for (uint64_t i = 0, found = 0; i < count && i < SNAPSHOTS_MAX && at < INT64_MAX / 2; i++) {
+        char name[NAME_BYTES_MAX];
         if (pread(fd, bytes, ENTRY_SIZE, (off_t)at) != ENTRY_SIZE)
-            return false;
+            break;
         const size_t length = read_big_endian(bytes + 14, 2);
         at +=
             ENTRY_SIZE + read_big_endian(bytes + 36, 4) + read_big_endian(bytes + 12, 2); /* extra data, id */
-        if (length == strlen(name) && length <= sizeof found &&
-            pread(fd, found, length, (off_t)at) == (ssize_t)length && memcmp(found, name, length) == 0)
-            return true;
+        if (length <= sizeof name && pread(fd, name, length, (off_t)at) == (ssize_t)length)
+            names[found++] = atl_arena_strndup(arena, name, length);
         at = (at + length + 7) & ~UINT64_C(7);
     }
+    return names;
+}
+
+static bool has_internal(int fd, const char *name)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const char *const *found = dir_internal_snapshots(fd, &arena); *found != NULL; found++)
+        if (strcmp(*found, name) == 0)
+            return true;
     return false;
 }
 

@@ -112,6 +112,10 @@ struct storage_driver {
     /* Reserves the planned name and opens a temporary file (a folder for a subvol) for the data. */
     enum atl_code (*reserve)(const struct storage_definition *storage, const struct storage_plan *plan,
                              struct storage_slot *ret_slot, struct atl_error *err);
+    /* Makes an empty image of a reserved slot. control gives cancellation and progress, and may be NULL. */
+    enum atl_code (*fill)(const struct storage_definition *storage, const struct storage_slot *slot,
+                          uint64_t size_bytes, const struct storage_fs_options *fs,
+                          const struct storage_folder_copy *control, struct atl_error *err);
     /* Opens a temporary file for data that has no volume name yet. */
     enum atl_code (*receive)(const struct storage_definition *storage, struct storage_slot *ret_slot,
                              struct atl_error *err);
@@ -168,6 +172,11 @@ struct storage_driver {
     enum atl_code (*open_source)(const struct storage_definition *storage,
                                  const struct storage_volume *volume, const char *snapshot,
                                  struct storage_source *source, struct atl_error *err);
+    /* Copies a linked clone and its snapshots into a qcow2 image without a base. Always discard() the slot.
+     */
+    enum atl_code (*flatten)(const struct storage_definition *storage, const struct storage_volume *volume,
+                             const struct storage_folder_copy *control, struct storage_slot *ret_slot,
+                             struct atl_error *err);
     /* Checks the space for a copy. source: the data if it is copied unchanged, or -1. Errors: ATL_E_LIMIT. */
     enum atl_code (*check_copy)(const struct storage_definition *storage, int source, uint64_t bytes,
                                 struct atl_error *err);

@@ -1,0 +1,105 @@
+/* Disks that no guest uses; see unlisted.h. */
+#include "core/unlisted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "atoll/cluster/v1/check.msg.h"
+#include "core/plan.h"
+#include "pure/replica_record.h"
+
+enum { UNLISTED_MAX = 1000 };
+
+/* The path, and for a local storage also the node. NULL if the id is invalid. */
+static const char *key_of(const struct storage_uses *uses, const char *node, const char *volid)
+{
+    struct storage_volume volume;
+    if (storage_volume_parse(volid, NULL, &volume, NULL) != ATL_OK)
+        return NULL;
+    const struct storage_definition *storage = storage_config_find(uses->config, volume.storage);
+    if (storage == NULL)
+        return NULL;
+    return atl_arena_format(uses->arena, "%s %s", storage->shared ? "" : node,
+                            storage_volume_path(storage, &volume, uses->arena));
+}
+
+static void add_key(struct storage_unlisted *unlisted, const char *key)
+{
+    if (key == NULL)
+        return;
+    unlisted->keys = atl_arena_grow(unlisted->uses->arena, unlisted->keys, unlisted->key_count,
+                                    &unlisted->key_capacity, sizeof *unlisted->keys);
+    unlisted->keys[unlisted->key_count++] = key;
+}
+
+void storage_unlisted_read_replicas(struct storage_unlisted *unlisted, const void *bytes, size_t size)
+{
+    const Atoll__Replication__V1__Record *record = atl_replica_read(bytes, size, unlisted->uses->arena);
+    for (size_t i = 0; record != NULL && i < record->n_replica; i++)
+        for (size_t k = 0; k < record->replica[i]->n_disk; k++)
+            add_key(unlisted,
+                    key_of(unlisted->uses, record->replica[i]->node, record->replica[i]->disk[k]->volid));
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void index_uses(struct storage_unlisted *unlisted)
+{
+    const struct storage_uses *uses = unlisted->uses;
+    for (const struct storage_use *use = uses->items; use < uses->items + uses->count; use++) {
+        const char *node = use->storage != NULL && use->storage->shared ? "" : use->guest->node;
+        add_key(unlisted, atl_arena_format(uses->arena, "%s %s", node, use->path));
+        if (use->storage == NULL) /* a path, which may lie on a shared storage */
+            add_key(unlisted, atl_arena_format(uses->arena, " %s", use->path));
+        if (use->parent != NULL)
+            add_key(unlisted, atl_arena_format(uses->arena, "%s %s", node, use->parent));
+    }
+    add_key(unlisted, ""); /* the array must exist */
+    qsort(unlisted->keys, unlisted->key_count, sizeof *unlisted->keys, by_text);
+    unlisted->is_sorted = true;
+}
+
+void storage_unlisted_add(struct storage_unlisted *unlisted, const char *node,
+                          const Atoll__Cluster__V1__InspectReply *reply)
+{
+    struct atl_arena *arena = unlisted->uses->arena;
+    if (!unlisted->is_sorted)
+        index_uses(unlisted);
+    for (size_t i = 0; i < reply->n_disk; i++) {
+        const char *key = key_of(unlisted->uses, node, reply->disk[i]);
+        if (key == NULL || bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, by_text) != NULL)
+            continue;
+        Atoll__Cluster__V1__UnlistedVolume *volume = pb_cluster_unlisted_volume_new(arena);
+        pb_cluster_unlisted_volume_copy_node(volume, arena, node);
+        pb_cluster_unlisted_volume_copy_volid(volume, arena, reply->disk[i]);
+        unlisted->found =
+            atl_arena_grow(arena, unlisted->found, unlisted->count, &unlisted->capacity, sizeof(void *));
+        unlisted->found[unlisted->count++] = volume;
+    }
+}
+
+static int by_volume(const void *a, const void *b)
+{
+    const Atoll__Cluster__V1__UnlistedVolume *left = *(Atoll__Cluster__V1__UnlistedVolume *const *)a;
+    const Atoll__Cluster__V1__UnlistedVolume *right = *(Atoll__Cluster__V1__UnlistedVolume *const *)b;
+    const int order = strcmp(left->volid, right->volid);
+    return order != 0 ? order : strcmp(left->node, right->node);
+}
+
+void storage_unlisted_finish(struct storage_unlisted *unlisted, Atoll__Cluster__V1__GuestCheckReply *reply)
+{
+    const char *last = "";
+    if (unlisted->count == 0)
+        return;
+    qsort(unlisted->found, unlisted->count, sizeof(void *), by_volume);
+    reply->unlisted = unlisted->found;
+    for (size_t i = 0; i < unlisted->count && reply->n_unlisted < UNLISTED_MAX; i++) {
+        const char *key = key_of(unlisted->uses, unlisted->found[i]->node, unlisted->found[i]->volid);
+        if (strcmp(key, last) != 0)
+            reply->unlisted[reply->n_unlisted++] = unlisted->found[i];
+        last = key;
+    }
+}

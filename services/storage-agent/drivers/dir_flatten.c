@@ -1,0 +1,130 @@
+/*
+ * The dir driver: copies a linked clone with its snapshots into an image that needs no base.
+ *
+ * qemu-img copies only one state of an image. So the result takes the states in turn, oldest first, and gets
+ * a snapshot after each. Only the differences are written, so the snapshots share their common data.
+ */
+#include "drivers/dir.h"
+
+#include <unistd.h>
+
+#include "run.h"
+
+struct flatten_op {
+    const struct storage_definition *storage;
+    const struct storage_folder_copy *control;
+    struct storage_source source;
+    struct storage_slot *result;
+    struct storage_slot state;   /* one whole state */
+    struct storage_slot changes; /* from the result to that state */
+    struct atl_arena arena;
+};
+
+static void flatten_done(struct flatten_op *op)
+{
+    storage_close_fd(&op->source.fd);
+    storage_close_fd(&op->source.base_fd);
+    dir_discard(op->storage, &op->state);
+    dir_discard(op->storage, &op->changes);
+    atl_arena_done(&op->arena);
+}
+
+/* snapshot: NULL for the current state. */
+static enum atl_code convert_state(struct flatten_op *op, const char *snapshot, int to, struct atl_error *err)
+{
+    const char *image = atl_arena_format(
+        &op->arena,
+        "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"},"
+        "\"backing\":{\"driver\":\"%s\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/5\"}}}",
+        storage_format_to_text(op->source.base_format));
+    const char *const argv[] = {
+        "qemu-img",
+        "convert",
+        "-Oqcow2",
+        image,
+        "/proc/self/fd/4",
+        snapshot != NULL ? atl_arena_format(&op->arena, "-lsnapshot.name=%s", snapshot) : NULL,
+        NULL};
+    const int fds[] = {op->source.fd, to, op->source.base_fd};
+    return storage_run(
+        &(const struct storage_run){
+            .argv = argv, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
+        err);
+}
+
+/* Descriptor 3 is the image of the changes, 4 the state and 5 the result. */
+static enum atl_code run_tool(const struct flatten_op *op, const char *const *argv, struct atl_error *err)
+{
+    const int fds[] = {op->changes.fd, op->state.fd, op->result->fd};
+    return storage_run(
+        &(const struct storage_run){
+            .argv = argv, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
+        err);
+}
+
+/* An empty image above the state keeps its content when it gets the result as its base. */
+static enum atl_code apply_state(struct flatten_op *op, const char *snapshot, struct atl_error *err)
+{
+    static const char *const steps[][8] = {
+        {"qemu-img", "create", "-q", "-fqcow2", "-Fqcow2", "-b/proc/self/fd/4", "/proc/self/fd/3", NULL},
+        {"qemu-img", "rebase", "-q", "-fqcow2", "-Fqcow2", "-b/proc/self/fd/5", "/proc/self/fd/3", NULL},
+        {"qemu-img", "commit", "-q", "-fqcow2", "-d", "/proc/self/fd/3", NULL},
+    };
+    enum atl_code code = convert_state(op, snapshot, op->state.fd, err);
+    struct storage_image state = {0};
+    if (code == ATL_OK)
+        code = storage_read_image(op->state.fd, STORAGE_QCOW2, &state, err);
+    /* A rollback may have led back to a smaller size. */
+    const char *const resize[] = {"qemu-img",
+                                  "resize",
+                                  "-q",
+                                  "-fqcow2",
+                                  "--shrink",
+                                  "/proc/self/fd/5",
+                                  atl_arena_format(&op->arena, "%" PRIu64, state.size_bytes),
+                                  NULL};
+    if (code == ATL_OK)
+        code = run_tool(op, resize, err);
+    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(steps); i++)
+        code = run_tool(op, steps[i], err);
+    return code;
+}
+
+static enum atl_code copy_states(struct flatten_op *op, struct atl_error *err)
+{
+    const char *const *names = dir_internal_snapshots(op->source.fd, &op->arena);
+    enum atl_code code = convert_state(op, names[0], op->result->fd, err);
+    for (const char *const *name = names; code == ATL_OK && *name != NULL; name++) {
+        const char *const argv[] = {"qemu-img", "snapshot", "-c", *name, "/proc/self/fd/5", NULL};
+        code = run_tool(op, argv, err);
+        if (code == ATL_OK)
+            code = apply_state(op, name[1], err);
+    }
+    return code;
+}
+
+enum atl_code dir_flatten(const struct storage_definition *storage, const struct storage_volume *volume,
+                          const struct storage_folder_copy *control, struct storage_slot *ret_slot,
+                          struct atl_error *err)
+{
+    ATL_CLEANUP(flatten_done)
+    struct flatten_op op = {.storage = storage,
+                            .control = control,
+                            .source = {.fd = -1, .base_fd = -1},
+                            .result = ret_slot,
+                            .state = {.fd = -1},
+                            .changes = {.fd = -1}};
+    enum atl_code code = dir_open_source(storage, volume, NULL, &op.source, err);
+    if (code != ATL_OK)
+        return code;
+    if (op.source.base_fd < 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a linked clone", volume->name);
+    const uint64_t bytes =
+        storage_folder_copy_measure(op.source.fd) + storage_folder_copy_measure(op.source.base_fd);
+    const bool has_snapshots = dir_internal_snapshots(op.source.fd, &op.arena)[0] != NULL;
+    code = dir_check_space(storage, has_snapshots ? 2 * bytes : bytes, err);
+    struct storage_slot *const slots[] = {&op.state, &op.changes, ret_slot};
+    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(slots); i++)
+        code = dir_receive(storage, slots[i], err);
+    return code == ATL_OK ? copy_states(&op, err) : code;
+}

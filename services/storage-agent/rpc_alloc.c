@@ -1,0 +1,127 @@
+/* Alloc of volume.proto. A preallocation that takes long continues as a job. */
+#include <string.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "copy_job.h"
+
+struct alloc_op {
+    struct storage_plan plan;
+    struct storage_fs_options fs;
+    struct storage_copy *copy; /* NULL: the request does all the work */
+};
+
+static enum storage_purpose purpose_of(const char *text)
+{
+    if (strcmp(text, "rootdir") == 0)
+        return STORAGE_FOR_ROOTDIR;
+    return strcmp(text, "cloudinit") == 0 ? STORAGE_FOR_CLOUDINIT : STORAGE_FOR_IMAGES;
+}
+
+static Atoll__Storage__V1__AllocatedVolume *describe(struct storage_job *job,
+                                                     const struct storage_volume *volume, uint64_t size_bytes)
+{
+    Atoll__Storage__V1__AllocatedVolume *reply = pb_storage_allocated_volume_new(&job->arena);
+    reply->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(volume, &job->arena));
+    reply->path = atl_arena_strdup(&job->arena, storage_volume_path(job->storage, volume, &job->arena));
+    reply->format = atl_arena_strdup(&job->arena, storage_format_to_text(volume->format));
+    reply->size_bytes = size_bytes;
+    job->output = &reply->base;
+    return reply;
+}
+
+static void allocate_volume(struct storage_job *job)
+{
+    const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
+    const struct alloc_op *op = job->extra;
+    struct storage_volume volume = op->plan.volume;
+    struct storage_info info;
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = job->driver->alloc(job->storage, &op->plan, &op->fs, &volume, &job->err);
+    if (job->code == ATL_OK || (job->code == ATL_E_EXISTS && request->keep))
+        job->code = job->driver->inspect(job->storage, &volume, &info, &job->err);
+    if (job->code == ATL_OK)
+        (void)describe(job, &volume, info.size_bytes);
+}
+
+/* --- as a job --- */
+
+static void fill_volume(struct storage_copy *copy)
+{
+    const struct storage_folder_copy control = {.cancel = &copy->cancel, .progress = &copy->progress};
+    if (copy->driver->fill(copy->storage, &copy->slot, copy->size_bytes, copy->op, &control, &copy->err) !=
+            ATL_OK ||
+        copy->driver->commit(copy->storage, &copy->slot, &copy->err) != ATL_OK)
+        copy->driver->discard(copy->storage, &copy->slot);
+}
+
+static void reserve_volume(struct storage_job *job)
+{
+    const struct alloc_op *op = job->extra;
+    struct storage_copy *copy = op->copy;
+    job->code = copy->driver->activate(copy->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = copy->driver->reserve(copy->storage, &op->plan, &copy->slot, &job->err);
+}
+
+static void on_reserved(struct storage_job *job)
+{
+    struct storage_copy *copy = ((struct alloc_op *)job->extra)->copy;
+    if (job->code == ATL_OK) {
+        pb_storage_allocated_volume_copy_job(describe(job, &copy->slot.volume, copy->size_bytes), &job->arena,
+                                             copy->id);
+        job->code = storage_copy_start(copy, job->agent->clone_pool, fill_volume, &job->err);
+    }
+    if (job->code != ATL_OK)
+        storage_copy_abandon(copy);
+    storage_job_end(job);
+}
+
+static void start_job(struct storage_job *job, struct alloc_op *op)
+{
+    op->copy = storage_copy_new(job->agent, job->storage->id, &job->err);
+    if (op->copy == NULL) {
+        job->code = job->err.code;
+        storage_job_fail(job);
+        return;
+    }
+    struct storage_fs_options *fs = atl_arena_new(&op->copy->arena, struct storage_fs_options);
+    fs->filesystem = op->fs.filesystem != NULL ? atl_arena_strdup(&op->copy->arena, op->fs.filesystem) : NULL;
+    fs->root_id = op->fs.root_id;
+    op->copy->op = fs;
+    op->copy->size_bytes = op->plan.size_bytes;
+    op->copy->import_vmid = op->plan.volume.vmid;
+    job->finish = on_reserved;
+    storage_job_submit(job, reserve_volume);
+}
+
+void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__AllocRequest *params = (const void *)input;
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    struct storage_alloc_options options = {.vmid = params->vmid,
+                                            .purpose = purpose_of(params->purpose),
+                                            .format = params->format,
+                                            .name = params->name,
+                                            .size_bytes = params->size_bytes};
+    struct alloc_op *op = atl_arena_new(&job->arena, struct alloc_op);
+    op->fs = (struct storage_fs_options){.filesystem = params->filesystem, .root_id = params->root_id};
+    job->extra = op;
+    if (storage_job_storage(job, params->storage,
+                            options.purpose == STORAGE_FOR_ROOTDIR ? STORAGE_ROOTDIR : STORAGE_IMAGES) ==
+        ATL_OK)
+        job->code = storage_plan_alloc(job->storage, &options, &op->plan, &job->err);
+    if (job->code == ATL_OK && params->filesystem != NULL && op->plan.volume.format != STORAGE_RAW)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "filesystem",
+                             "only raw volumes can be formatted with a file system");
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else if (params->takes_job && !params->keep &&
+             storage_plan_step(job->storage, op->plan.volume.format, op->plan.size_bytes) <
+                 op->plan.size_bytes)
+        start_job(job, op);
+    else
+        storage_job_submit(job, allocate_volume);
+}
