@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "pure/codec_fields.h"
+#include "pure/codec_text.h"
 
 struct writer {
     struct atl_buf *out;
@@ -75,9 +76,12 @@ static bool key_alias_partner(const struct writer *writer, const ProtobufCMessag
            !atl_codec_find(writer->root, writer->message, key, &shadow);
 }
 
-static bool can_omit_key(const char *text)
+/* A blank value needs its key to be read back. One that is not valid anyway is meant to be shown blank. */
+static bool can_omit_key(const struct atl_field *field, const char *text)
 {
-    return strchr(text, '=') == NULL && text[strspn(text, ATL_CODEC_BLANKS)] != '\0';
+    if (text[strspn(text, ATL_CODEC_BLANKS)] == '\0')
+        return text[0] != '\0' && !atl_codec_text_is_valid(field, text);
+    return strchr(text, '=') == NULL;
 }
 
 static void write_field(const struct writer *writer, const ProtobufCMessage *message,
@@ -96,7 +100,7 @@ static void write_field(const struct writer *writer, const ProtobufCMessage *mes
     atl_buf_char(writer->out, '=');
     size_t value = writer->out->length;
     write_value(writer, message, field);
-    if ((field->flags & ATL_F_DEFAULT_KEY) != 0 && can_omit_key(writer->out->data + value)) {
+    if ((field->flags & ATL_F_DEFAULT_KEY) != 0 && can_omit_key(field, writer->out->data + value)) {
         size_t length = writer->out->length - value;
         memmove(writer->out->data + start, writer->out->data + value, length + 1);
         writer->out->length = start + length;

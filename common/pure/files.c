@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "pure/codec_text.h"
 #include "pure/format.h"
+#include "pure/lxc_keys.h"
 
 static const struct kind {
     const char *path; /* '*' stands for one name */
@@ -91,6 +92,16 @@ static void check_rule(const struct atl_section *section, struct atl_warnings *w
         atl_warnings_add(warnings, section->line, section->name, "the rule has no '%s' line", missing);
 }
 
+static void check_raw_keys(const struct atl_section *section, struct atl_warnings *warnings)
+{
+    for (size_t i = 0; i < section->unknown_count; i++) {
+        const char *key = section->unknown[i].key;
+        if (strncmp(key, "lxc.", strlen("lxc.")) == 0 && !atl_lxc_key_is_allowed(key))
+            atl_warnings_add(warnings, 0, key,
+                             "this raw setting is not allowed, so the container does not start");
+    }
+}
+
 static void check_header(const struct kind *kind, const struct atl_section *section,
                          struct atl_warnings *warnings)
 {
@@ -105,6 +116,8 @@ static void check_header(const struct kind *kind, const struct atl_section *sect
         check_storage(section, warnings);
     if (kind->table == &atl_msg_ha_v1_Rule)
         check_rule(section, warnings);
+    if (kind->table == &atl_msg_lxc_v1_File)
+        check_raw_keys(section, warnings);
 }
 
 static void check_sections(const struct kind *kind, const struct atl_codec_text_reader *text)

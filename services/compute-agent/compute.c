@@ -11,6 +11,7 @@
 #include "backup/backup.h"
 #include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
+#include "core/vm/config.h"
 #include "disks/rpc.h"
 #include "guest/boot.h"
 #include "io/fs.h"
@@ -36,18 +37,21 @@ static const struct compute_module *const all_modules[] = {
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
-enum { TASK_TYPES_MAX = 128 };
+#define CLEANUP "-cleanup"
+
+enum { TASK_TYPES_MAX = 192 };
 
 /* Tasks that stop a guest's writes or free space. They must start when the disk is full. */
-static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown", "qmpause",    "qmconfig",  "qmdestroy",
-                                           "vzstop",     "vzshutdown", "vzsuspend",  "vzdestroy", "hastop",
-                                           "hashutdown", "stopall",    "suspendall", NULL};
+static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown",       "qmpause",    "qmconfig",
+                                           "qmdestroy",  "vzstop",           "vzshutdown", "vzsuspend",
+                                           "vzdestroy",  "hastop",           "hashutdown", "stopall",
+                                           "suspendall", "qmconfig-cleanup", NULL};
 
 /* Tasks that move data take long, and all types that no lane names count as such. */
 enum { DATA_TASKS_MAX = 64 };
-static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset", "qmpause",
-                                          "qmresume", "qmconfig",  "vzstop",  "vzsuspend",
-                                          "vzresume", "vzhotplug", NULL};
+static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset",          "qmpause",
+                                          "qmresume", "qmconfig",  "vzstop",           "vzsuspend",
+                                          "vzresume", "vzhotplug", "qmconfig-cleanup", NULL};
 static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
 /* These wait for the guest's operating system. */
 static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};
@@ -71,6 +75,7 @@ void compute_attach_modules(void)
 const struct atl_task_type *compute_task_types(size_t *ret_count)
 {
     static struct atl_task_type types[TASK_TYPES_MAX];
+    static char names[TASK_TYPES_MAX][32];
     size_t count = 0;
     for (size_t i = 0; i < ATL_COUNT(all_modules); i++) {
         for (size_t k = 0; k < all_modules[i]->task_count; k++) {
@@ -78,8 +83,34 @@ const struct atl_task_type *compute_task_types(size_t *ret_count)
             types[count++] = all_modules[i]->tasks[k];
         }
     }
+    for (size_t i = 0, plain = count; i < plain; i++) {
+        atl_assert(count < TASK_TYPES_MAX);
+        if (strncmp(types[i].type, "qm", 2) != 0 && strcmp(types[i].type, "resize") != 0)
+            continue;
+        (void)snprintf(names[i], sizeof names[i], "%s" CLEANUP, types[i].type);
+        types[count] = types[i];
+        types[count++].type = names[i];
+    }
     *ret_count = count;
     return types;
+}
+
+static const char *work_of(const struct atl_task_info *info, struct atl_arena *arena)
+{
+    const char *mark = strstr(info->parts.type, CLEANUP);
+    return mark != NULL ? atl_arena_strndup(arena, info->parts.type, (size_t)(mark - info->parts.type))
+                        : info->parts.type;
+}
+
+bool compute_task_is_of(const struct atl_task_info *info, const char *types)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    return compute_list_has(types, work_of(info, &arena));
+}
+
+const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s" CLEANUP, work_of(info, arena));
 }
 
 static void on_task_changed(const struct atl_task_info *info, void *user)
@@ -235,7 +266,7 @@ bool compute_task_is_own(const char *type)
     for (size_t i = 0; i < ATL_COUNT(all_modules); i++)
         if (has_task_type(all_modules[i], type))
             return true;
-    return false;
+    return strstr(type, CLEANUP) != NULL;
 }
 
 enum atl_code compute_task_begin(struct compute_agent *compute, struct atl_request *request, const char *type,

@@ -74,6 +74,9 @@ ATL_MUST_CHECK enum atl_code compute_task_begin_internal(struct compute_agent *c
                                                          char ret_upid[ATL_UPID_MAX], struct atl_error *err);
 
 /* Returns whether the task has ended with OK or with warnings. */
+bool compute_task_is_of(const struct atl_task_info *info, const char *types);
+/* "qmclone-cleanup". It has the worker of "qmclone", and counts as that type for compute_task_is_of(). */
+const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena);
 bool compute_task_succeeded(const struct atl_task_info *info);
 
 /* True for the task of a console session, which changes nothing and delays no other task. */

@@ -459,6 +459,17 @@ static void on_batch(void *user)
     compute_ct_hooks.sweep_other_moves(module);
 }
 
+void compute_ct_note_task_end(struct compute_ct_module *module, const struct atl_task_info *info)
+{
+    const uint32_t vmid = (uint32_t)compute_ct_number(info->parts.id);
+    struct compute_ct_guest *guest = compute_ct_find_guest(module, vmid);
+    if (guest != NULL) /* the agent may learn of the task's end before the monitor's exit */
+        guest->stopped_by_task = stops_container(info->parts.type);
+    guest = compute_ct_refresh_guest(module, vmid);
+    if (guest != NULL)
+        guest->stopped_by_task = false;
+}
+
 static void module_task_changed(void *self, const struct atl_task_info *info)
 {
     struct compute_ct_module *module = self;
@@ -466,12 +477,7 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     bool is_ours = strncmp(info->parts.type, "vz", 2) == 0 || strcmp(info->parts.type, "move_volume") == 0;
     if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
         return;
-    struct compute_ct_guest *guest = compute_ct_find_guest(module, (uint32_t)vmid);
-    if (guest != NULL) /* the agent may learn of the task's end before the monitor's exit */
-        guest->stopped_by_task = stops_container(info->parts.type);
-    guest = compute_ct_refresh_guest(module, (uint32_t)vmid);
-    if (guest != NULL)
-        guest->stopped_by_task = false;
+    compute_ct_note_task_end(module, info);
     compute_cleanup_task_ended(module->cleanup, info);
     compute_ct_hooks.move_changed(module, info, (uint32_t)vmid);
     compute_ct_volumes_changed(module, info, (uint32_t)vmid);

@@ -92,7 +92,10 @@ void compute_ct_rpc_create_snapshot(struct atl_request *request, const ProtobufC
     compute_ct_start_task(user, request, "vzsnapshot", spec);
 }
 
-/* Returns the specification of a task on an existing snapshot, or fails the request and returns NULL. */
+/*
+ * Returns the specification of a task on a snapshot, or fails the request and returns NULL. Without
+ * `complete`, the task reports a missing snapshot, as clients expect.
+ */
 static Atoll__Lxc__V1__TaskSpec *require_snapshot(struct compute_ct_module *module,
                                                   struct atl_request *request, uint32_t vmid, char *name,
                                                   bool complete)
@@ -100,7 +103,7 @@ static Atoll__Lxc__V1__TaskSpec *require_snapshot(struct compute_ct_module *modu
     struct atl_error error = {0};
     struct compute_ct_doc doc;
     if (compute_ct_load_doc(module, vmid, atl_request_arena(request), &doc, &error) != ATL_OK ||
-        compute_ct_check_has_snapshot(&doc, name, complete, &error) != ATL_OK) {
+        (complete && compute_ct_check_has_snapshot(&doc, name, true, &error) != ATL_OK)) {
         atl_request_fail(request, &error, NULL);
         return NULL;
     }

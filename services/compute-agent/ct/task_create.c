@@ -13,6 +13,7 @@
 #include "ct/task.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
+#include "guest/task_volumes.h"
 #include "io/loop.h"
 #include "io/random.h"
 
@@ -43,12 +44,10 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
     pb_storage_alloc_request_set_root_id(&request, create_op->root_id);
     if (bytes > 0)
         pb_storage_alloc_request_set_filesystem(&request, "ext4");
-    const ProtobufCMessage *output = NULL;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Alloc, &request.base, 0,
-                                       &worker->arena, &output, err);
+    const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
+    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
     if (code != ATL_OK)
         return code;
-    const Atoll__Storage__V1__AllocatedVolume *volume = (const Atoll__Storage__V1__AllocatedVolume *)output;
     if (create_op->created_count >= VOLUMES_MAX)
         return atl_fail(err, ATL_E_LIMIT, field, "more than %d volumes", VOLUMES_MAX);
     create_op->created[create_op->created_count++] = volume->volid;

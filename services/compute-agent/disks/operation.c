@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "disks/journal.h"
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "io/wait.h"
 #include "pure/volid.h"
 
@@ -72,9 +73,10 @@ enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
                         "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64
                         " MiB are free",
                         request->storage, needed_bytes >> 20, status->avail_bytes >> 20);
-    code = call_storage(worker, &atl_rpc_storage_v1_Volumes_Alloc, &request->base, &output, err);
+    const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
+    code = compute_guest_alloc_volume(&worker->guest, request, &volume, err);
     if (code == ATL_OK)
-        *ret_volid = ((const Atoll__Storage__V1__AllocatedVolume *)output)->volid;
+        *ret_volid = volume->volid;
     return code;
 }
 

@@ -41,7 +41,7 @@ void compute_vm_start_operation(struct compute_vm_start *start)
 static bool has_failed(const struct atl_task_info *info)
 {
     return info->state == ATL_TASK_STOPPED && !compute_task_succeeded(info) &&
-           compute_list_has(types, info->parts.type);
+           compute_task_is_of(info, types);
 }
 
 static bool is_interrupted(const struct atl_task_info *info)
@@ -68,14 +68,15 @@ static const Atoll__Qemu__V1__Work *read_spec(const struct compute_vm_module *qe
 static void start_recovery(struct compute_vm_module *qemu, const struct atl_task_info *info,
                            const Atoll__Qemu__V1__Work *old)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Qemu__V1__Work spec = *old;
     struct atl_error error = {0};
     char upid[ATL_UPID_MAX];
     (void)atl_copy(upid, sizeof upid,
                    old->upid != NULL ? old->upid : info->upid); /* the task with the notes */
     spec.upid = upid;
-    if (compute_task_begin_internal(qemu->compute, info->parts.type, info->parts.id, &spec.base, NULL,
-                                    &error) != ATL_OK)
+    if (compute_task_begin_internal(qemu->compute, compute_task_cleanup_type(info, &arena), info->parts.id,
+                                    &spec.base, NULL, &error) != ATL_OK)
         atl_log(ATL_ERROR, "clean-up-failed", "cannot clean up after task %s: %s", info->upid, error.text);
     else
         atl_log(ATL_NOTICE, "clean-up", "task %s was interrupted, starting recovery", info->upid);
@@ -83,7 +84,7 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
 
 static bool is_interrupted_change(const struct atl_task_info *info)
 {
-    return is_interrupted(info) && compute_list_has(change_types, info->parts.type);
+    return is_interrupted(info) && compute_task_is_of(info, change_types);
 }
 
 static void recover_change(struct compute_vm_module *qemu, const struct atl_task_info *info)
@@ -168,8 +169,7 @@ void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl
 static bool is_newest(const struct atl_task_info *infos, size_t index)
 {
     for (size_t i = 0; i < index; i++) {
-        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 &&
-            compute_list_has(types, infos[i].parts.type) &&
+        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 && compute_task_is_of(&infos[i], types) &&
             (infos[i].state != ATL_TASK_STOPPED || compute_task_succeeded(&infos[i]) ||
              is_interrupted(&infos[i])))
             return false;

@@ -119,8 +119,8 @@ static void rpc_delete(struct atl_request *request, const ProtobufCMessage *inpu
     const Atoll__Guest__V1__DeleteSnapshotRequest *in = (const void *)input;
     struct compute_vm_start start = {
         .qemu = user, .request = request, .type = "qmdelsnapshot", .vmid = in->vmid};
-    if (compute_vm_prepare_operation(&start, "snapshot,snapshot-delete") &&
-        compute_vm_find_settings(&start.file, in->snapname, false, &start.error) != NULL) {
+    /* Clients expect the error for a missing snapshot from the task. */
+    if (compute_vm_prepare_operation(&start, "snapshot,snapshot-delete")) {
         start.spec->operation->snapname = in->snapname;
         start.spec->has_force = start.spec->force = in->force;
     }

@@ -13,6 +13,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/move/vm.h"
 #include "core/vm/memory_image.h"
 #include "disks/operation.h"
 #include "guest/crash.h"
@@ -195,7 +196,9 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
         return atl_fail(err, ATL_E_STATE, NULL, "the memory in '%s' was changed, or was not saved by Atoll",
                         saved->state->vmstate);
     atl_task_log(worker->task, "restoring the memory from '%s'", saved->state->vmstate);
-    const char *here = compute_domain_move_firmware(xml, machine->ovmf_code, &worker->arena);
+    /* A linked clone loses its base when it migrates. */
+    const char *here = compute_domain_move_firmware(compute_move_xml_without_bases(xml, &worker->arena),
+                                                    machine->ovmf_code, &worker->arena);
     return worker->driver->volumes->restore(worker->hypervisor, path, here, err);
 }
 

@@ -224,6 +224,9 @@ static enum atl_code read_resource(struct atl_task *task, const char *sid, struc
 static enum atl_code fail_with_state(const Atoll__Ha__V1__HaTask *params,
                                      const Atoll__Ha__V1__ResourceRecord *resource, struct atl_error *err)
 {
+    if (strcmp(params->verb, "migrate") == 0 && resource->move_failure != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "HA migrate of %s failed: %s", params->sid,
+                        resource->move_failure);
     return atl_fail(err, ATL_E_STATE, NULL, "HA %s of %s failed: it is in state '%s' on %s (%s)",
                     params->verb, params->sid, resource->state, resource->node,
                     resource->why != NULL ? resource->why : "no reason given");

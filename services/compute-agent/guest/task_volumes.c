@@ -87,6 +87,27 @@ bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *va
     return false;
 }
 
+enum atl_code compute_guest_alloc_volume(struct compute_guest_task *guest,
+                                         const Atoll__Storage__V1__AllocRequest *request,
+                                         const Atoll__Storage__V1__AllocatedVolume **ret_volume,
+                                         struct atl_error *err)
+{
+    Atoll__Storage__V1__AllocRequest sent = *request;
+    const ProtobufCMessage *output = NULL;
+    if (atl_task_stopped(guest->task))
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    pb_storage_alloc_request_set_takes_job(&sent, true);
+    enum atl_code code = call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Alloc, &sent.base, &output, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Storage__V1__AllocatedVolume *volume = (const void *)output;
+    if (volume->job != NULL)
+        code = wait_for_job(guest, volume->job,
+                            atl_arena_format(guest->arena, "preallocating '%s'", volume->volid), true, err);
+    *ret_volume = volume;
+    return code;
+}
+
 enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,
                                         const Atoll__Storage__V1__CopyVolumeRequest *request,
                                         const char **ret_volid, struct atl_error *err)

@@ -25,6 +25,11 @@ ATL_MUST_CHECK enum atl_code compute_guest_snapshot_volume(struct compute_guest_
  */
 bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *value);
 
+/* Runs Volumes.Alloc, and waits for the preallocation. */
+ATL_MUST_CHECK enum atl_code compute_guest_alloc_volume(
+    struct compute_guest_task *guest, const Atoll__Storage__V1__AllocRequest *request,
+    const Atoll__Storage__V1__AllocatedVolume **ret_volume, struct atl_error *err);
+
 /* Runs Volumes.Copy. The results of all functions live in the guest's arena. */
 ATL_MUST_CHECK enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,
                                                        const Atoll__Storage__V1__CopyVolumeRequest *request,

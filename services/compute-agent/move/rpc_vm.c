@@ -422,15 +422,14 @@ void compute_vm_migration_serve(struct compute_vm_module *qemu)
 
 /* --- recovery --- */
 
-static bool is_move(const char *type)
+static bool is_move(const struct atl_task_info *info)
 {
-    return strcmp(type, "qmigrate") == 0 || strcmp(type, "qmreceive") == 0 || strcmp(type, "qmremote") == 0;
+    return compute_task_is_of(info, "qmigrate,qmreceive,qmremote");
 }
 
 static bool is_interrupted(const struct atl_task_info *info)
 {
-    return is_move(info->parts.type) && info->state == ATL_TASK_STOPPED &&
-           strncmp(info->exit, "interrupted", 11) == 0;
+    return is_move(info) && info->state == ATL_TASK_STOPPED && strncmp(info->exit, "interrupted", 11) == 0;
 }
 
 static void start_recovery(struct compute_vm_module *qemu, const struct atl_task_info *info)
@@ -447,8 +446,8 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
     *spec = *old;
     if (old->upid == NULL) /* an interrupted recovery keeps the UPID of the task with the notes */
         spec->upid = atl_arena_strdup(&arena, info->upid);
-    if (compute_task_begin_internal(qemu->compute, info->parts.type, info->parts.id, &spec->base, NULL,
-                                    &error) != ATL_OK)
+    if (compute_task_begin_internal(qemu->compute, compute_task_cleanup_type(info, &arena), info->parts.id,
+                                    &spec->base, NULL, &error) != ATL_OK)
         atl_log(ATL_ERROR, "clean-up-failed", "cannot recover the migration of VM %s: %s", info->parts.id,
                 error.text);
     else
@@ -457,7 +456,7 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
 
 void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
 {
-    struct atl_request *waiting = is_move(info->parts.type) ? remove_waiter(qemu, info->upid) : NULL;
+    struct atl_request *waiting = is_move(info) ? remove_waiter(qemu, info->upid) : NULL;
     if (waiting != NULL) {
         struct atl_error error = {0};
         (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", info->exit);
@@ -467,40 +466,42 @@ void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task
         start_recovery(qemu, info);
 }
 
-static void sweep_type(struct compute_vm_module *qemu, const char *type)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_upid_filter filter = {.type = type};
-    struct atl_task_info *infos = NULL;
-    size_t count = 0;
-    size_t total = 0;
-    atl_task_list(qemu->compute->reader, &filter, &arena, &infos, &count, &total);
-    for (size_t i = 0; i < count; i++) {
-        bool newest = true; /* among the tasks of this guest */
-        for (size_t k = 0; k < i && newest; k++)
-            newest = strcmp(infos[k].parts.id, infos[i].parts.id) != 0;
-        if (newest && is_interrupted(&infos[i]) &&
-            strcmp(infos[i].parts.node, qemu->compute->options.node) == 0)
-            start_recovery(qemu, &infos[i]);
-    }
-}
-
 bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_upid_filter filter = {.type = "qmigrate", .active = true};
     struct atl_task_info *infos = NULL;
     size_t count = 0;
     size_t total = 0;
     if (!qemu->swept)
         return false;
-    atl_task_list(qemu->compute->reader, &filter, &arena, &infos, &count, &total);
-    return total == 0;
+    atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){.active = true}, &arena, &infos,
+                  &count, &total);
+    for (size_t i = 0; i < count; i++)
+        if (compute_task_is_of(&infos[i], "qmigrate"))
+            return false;
+    return true;
+}
+
+/* infos: the newest first. */
+static bool is_newest(const struct atl_task_info *infos, size_t index, const char *type)
+{
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 && compute_task_is_of(&infos[i], type))
+            return false;
+    return compute_task_is_of(&infos[index], type);
 }
 
 void compute_vm_move_sweep(struct compute_vm_module *qemu)
 {
-    sweep_type(qemu, "qmigrate");
-    sweep_type(qemu, "qmreceive");
-    sweep_type(qemu, "qmremote");
+    static const char *const types[] = {"qmigrate", "qmreceive", "qmremote"};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_task_info *infos = NULL;
+    size_t count = 0;
+    size_t total = 0;
+    atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){0}, &arena, &infos, &count, &total);
+    for (size_t k = 0; k < ATL_COUNT(types); k++)
+        for (size_t i = 0; i < count; i++)
+            if (is_interrupted(&infos[i]) && is_newest(infos, i, types[k]) &&
+                strcmp(infos[i].parts.node, qemu->compute->options.node) == 0)
+                start_recovery(qemu, &infos[i]);
 }

@@ -33,7 +33,8 @@ enum atl_code compute_move_source_receive_message(struct compute_move_source *so
                                                   const Atoll__Qemu__V1__MigrationMessage **ret_message,
                                                   struct atl_error *err)
 {
-    atl_ns end = atl_clock_monotonic() + answer_within;
+    /* The target may preallocate volumes of any size before it is ready. */
+    const atl_ns end = strcmp(kind, "ready") == 0 ? INT64_MAX : atl_clock_monotonic() + answer_within;
     for (;;) {
         const Atoll__Qemu__V1__MigrationMessage *message = NULL;
         enum atl_code code = compute_move_receive_message(&source->link, atl_clock_monotonic() + poll_period,
@@ -303,11 +304,11 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     return planned;
 }
 
-/* The replica of a linked clone has no base. */
+/* The copy of a linked clone has no base. */
 static char *describe_domain(struct compute_move_source *source, const char *xml)
 {
     for (size_t i = 0; i < source->input.volume_count; i++)
-        if (source->input.volumes[i].generation != NULL &&
+        if (source->input.volumes[i].move != COMPUTE_MOVE_NONE &&
             compute_volume_is_linked(source->input.volumes[i].volid))
             return compute_move_xml_without_bases(xml, &source->worker.arena);
     return atl_arena_strdup(&source->worker.arena, xml);
@@ -517,6 +518,16 @@ static const struct {
     {compute_move_source_hand_over, COMPUTE_CRASH_VM_HANDED_OVER},
 };
 
+/* Otherwise the target's task knows only that the connection has ended. */
+static void report_failure(struct compute_move_source *source, const struct atl_error *cause)
+{
+    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    if (source->link.stream == NULL || cause == NULL)
+        return;
+    pb_qemu_migration_message_copy_error(&message, &source->worker.arena, cause->text);
+    (void)!compute_move_send_message(&source->link, "refused", &message, NULL);
+}
+
 static enum atl_code run_migration(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -527,6 +538,8 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
         if (code == ATL_OK)
             compute_crash_at(worker->task, steps[i].after);
     }
+    if (code != ATL_OK)
+        report_failure(source, err);
     if (code != ATL_OK)
         return source->locked ? resolve_failure(source, code, err) : code;
     if (source->stopped_at != 0)

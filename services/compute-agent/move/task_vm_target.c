@@ -187,7 +187,9 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
     else if (has_move_mode(planned, COMPUTE_MOVE_COPY))
         code = compute_move_receive_volume(worker, planned, moved, &target->jobs, err);
     else
-        code = compute_move_alloc_volume(worker, planned, has_move_mode(planned, COMPUTE_MOVE_RECREATE),
+        code = compute_move_alloc_volume(worker, planned,
+                                         has_move_mode(planned, COMPUTE_MOVE_RECREATE) &&
+                                             strcmp(planned->name, "tpmstate0") != 0,
                                          moved, err);
     if (code != ATL_OK)
         return code;
@@ -289,6 +291,9 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     enum atl_code code = compute_vm_machine(worker, worker->file.main->config, &machine, err);
     if (code == ATL_OK)
         code = compute_vm_write_cloudinit(worker, &machine, err);
+    /* swtpm opens its volume only when QEMU hands it the state that came with the memory. */
+    if (code == ATL_OK && worker->file.main->config->tpmstate0 != NULL)
+        code = compute_vm_start_tpm(worker, &machine, err);
     if (code == ATL_OK)
         code = start_waiting(target, &machine, err);
     if (code == ATL_OK)
@@ -492,6 +497,8 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
             code = handle_prepare(target, message->prepare, err);
         else if (strcmp(message->kind, "commit") == 0 && target->prepare != NULL)
             code = handle_commit(target, message, err);
+        else if (strcmp(message->kind, "refused") == 0 && message->error != NULL)
+            code = atl_fail(err, ATL_E_STATE, NULL, "source node: %s", message->error);
         else
             code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the source node");
     }
@@ -508,6 +515,8 @@ static void roll_back(struct target *target)
     for (size_t i = 0; i < target->moved_count; i++)
         if (target->prepare->moving[i]->generation == NULL)
             volumes[count++] = target->moved[i]->volid;
+    if (target->prepare != NULL)
+        compute_vm_kill_tpm(worker);
     if (target->started &&
         compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot stop the guest's process on the target node: %s", error.text);

@@ -23,16 +23,15 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                                         Atoll__Qemu__V1__Moved *ret_moved, struct atl_error *err)
 {
     Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
-    const ProtobufCMessage *output = NULL;
+    const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
     request.storage = planned->storage;
     request.vmid = worker->spec->vmid;
     request.purpose = atl_arena_strdup(&worker->arena, cloudinit ? "cloudinit" : "images");
-    request.format = cloudinit ? NULL : planned->format;
+    request.format = planned->format;
     request.size_bytes = planned->size_bytes;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Alloc, &request.base, 0,
-                                       &worker->arena, &output, err);
+    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
     if (code == ATL_OK)
-        ret_moved->volid = ((const Atoll__Storage__V1__AllocatedVolume *)output)->volid;
+        ret_moved->volid = volume->volid;
     return code;
 }
 

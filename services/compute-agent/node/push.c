@@ -11,6 +11,7 @@
 enum { TASKS_MAX = 64, UPTIME_STEP_S = 30 };
 
 static const atl_ns push_period = 3 * ATL_SECOND;
+static const atl_ns wait_max = 500 * ATL_MS;
 static const atl_ns push_soon = 50 * ATL_MS;
 
 struct sent_guest { /* hash of the last status sent for a guest */
@@ -25,7 +26,18 @@ struct sent_task { /* last state sent for a task */
     uint64_t exit_hash; /* an agent may amend the exit status of a dead worker */
 };
 
+/* A request that waits for a push. It lives in the request's arena. */
+struct waiter {
+    struct waiter *next;
+    struct compute_push *push;
+    struct atl_request *request;
+    const ProtobufCMessage *input;
+    atl_handler_fn *then;
+    uint64_t sequence;
+};
+
 struct compute_push {
+    struct waiter *waiters;
     struct compute_agent *compute;
     struct atl_timer *timer;
     struct atl_timer *soon;
@@ -184,12 +196,37 @@ static void add_changed_guests(struct compute_push *push, struct atl_arena *aren
     push->sent_count = count;
 }
 
+static void push_now(void *user);
+
+static void end_wait(struct atl_request *request, bool cancelled, void *user)
+{
+    (void)cancelled;
+    struct waiter *waiter = user;
+    struct waiter **link = &waiter->push->waiters;
+    while (*link != waiter)
+        link = &(*link)->next;
+    *link = waiter->next;
+    waiter->then(request, waiter->input, waiter->push->compute);
+}
+
+static void serve_waiters(struct compute_push *push)
+{
+    for (struct waiter *waiter = push->waiters, *next = NULL; waiter != NULL; waiter = next) {
+        next = waiter->next;
+        if (waiter->sequence <= push->sequence)
+            end_wait(waiter->request, false, waiter);
+    }
+    if (push->waiters != NULL)
+        push_now(push);
+}
+
 static void on_push_reply(const struct atl_reply *reply, void *user)
 {
     struct compute_push *push = user;
     push->call = NULL;
     if (reply->code != ATL_OK) {
         push->want_full = true;
+        serve_waiters(push);
         return;
     }
     const Atoll__Store__V1__PushReply *answer = (const Atoll__Store__V1__PushReply *)reply->output;
@@ -197,6 +234,7 @@ static void on_push_reply(const struct atl_reply *reply, void *user)
         push->want_full = true;
     if (push->want_full || push->missed)
         compute_push_soon(push);
+    serve_waiters(push);
 }
 
 static void push_now(void *user)
@@ -254,6 +292,8 @@ void compute_push_close(struct compute_push **push_pointer)
     struct compute_push *push = *push_pointer;
     if (push == NULL)
         return;
+    for (const struct waiter *waiter = push->waiters; waiter != NULL; waiter = waiter->next)
+        atl_request_hold(waiter->request, 0, NULL, NULL);
     if (push->call != NULL)
         atl_call_cancel(push->call);
     atl_timer_free(push->timer);
@@ -269,4 +309,14 @@ void compute_push_soon(struct compute_push *push)
     if (push == NULL || push->soon != NULL)
         return;
     push->soon = atl_loop_timer(push->compute->loop, push_soon, 0, push_soon_fired, push);
+}
+
+void compute_push_before(struct compute_push *push, struct atl_request *request,
+                         const ProtobufCMessage *input, atl_handler_fn *then)
+{
+    struct waiter *waiter = atl_arena_new(atl_request_arena(request), struct waiter);
+    *waiter = (struct waiter){push->waiters, push, request, input, then, push->sequence + 1};
+    push->waiters = waiter;
+    push_now(push);
+    atl_request_hold(request, wait_max, end_wait, waiter);
 }

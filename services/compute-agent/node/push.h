@@ -11,5 +11,9 @@ void compute_push_close(struct compute_push **push);
 
 /* Schedules a push shortly. Several calls result in one push. */
 void compute_push_soon(struct compute_push *push);
+/* Calls `then` with the agent when config-store has the present status, but after half a second at the
+ * latest. */
+void compute_push_before(struct compute_push *push, struct atl_request *request,
+                         const ProtobufCMessage *input, atl_handler_fn *then);
 
 #endif

@@ -2,11 +2,15 @@
 #include "node/rpc_tasks.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
+#include "ct/ct.h"
+#include "node/push.h"
 #include "task/request.h"
+#include "vm/vm.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
 
@@ -106,18 +110,8 @@ static void handle_list(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void reply_status(struct atl_request *request, struct atl_task_info *info)
 {
-    struct compute_agent *compute = user;
-    const Atoll__Task__V1__GetStatusRequest *in = (const Atoll__Task__V1__GetStatusRequest *)input;
-    struct atl_arena *arena = atl_request_arena(request);
-    struct atl_task_info *info = atl_arena_new(arena, struct atl_task_info);
-    struct atl_error error = {0};
-    if (check_task_permission(compute, request, in->upid, audit, &error) != ATL_OK ||
-        atl_task_status(compute->reader, in->upid, info, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
     Atoll__Task__V1__GetStatusReply reply = pb_task_get_status_reply();
     reply.upid = info->upid;
     reply.node = info->parts.node;
@@ -134,6 +128,53 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
         pb_task_get_status_reply_set_endtime(&reply, info->ended);
     }
     atl_request_reply(request, &reply.base);
+}
+
+static void answer_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct compute_agent *compute = user;
+    struct atl_task_info info;
+    struct atl_error error = {0};
+    if (atl_task_status(compute->reader, ((const Atoll__Task__V1__GetStatusRequest *)input)->upid, &info,
+                        &error) == ATL_OK)
+        reply_status(request, &info);
+    else
+        atl_request_fail(request, &error, NULL);
+}
+
+static void on_vm_refreshed(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    compute_push_before(((struct compute_vm_module *)user)->compute->push, request, input, answer_status);
+}
+
+/* A client that has seen a power task end must find its result in /cluster/resources. */
+static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    enum { RECENT_S = 2 };
+    struct compute_agent *compute = user;
+    const char *upid = ((const Atoll__Task__V1__GetStatusRequest *)input)->upid;
+    struct atl_task_info info;
+    struct atl_error error = {0};
+    if (check_task_permission(compute, request, upid, audit, &error) != ATL_OK ||
+        atl_task_status(compute->reader, upid, &info, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (info.state != ATL_TASK_STOPPED) {
+        reply_status(request, &info);
+        return;
+    }
+    const uint32_t vmid = (uint32_t)strtoul(info.parts.id, NULL, 10);
+    const bool is_recent = llabs(atl_clock_wall_seconds() - info.ended) <= RECENT_S;
+    if (is_recent && compute_task_is_of(&info, "qmstart,qmstop,qmshutdown,qmsuspend")) {
+        compute_vm_refresh_state(compute_module_state(compute, &compute_vm_module), request, input, vmid,
+                                 on_vm_refreshed);
+    } else if (is_recent && compute_task_is_of(&info, "vzstart,vzstop,vzshutdown")) {
+        compute_ct_note_task_end(compute_module_state(compute, &compute_ct_module), &info);
+        compute_push_before(compute->push, request, input, answer_status);
+    } else {
+        reply_status(request, &info);
+    }
 }
 
 static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -157,6 +157,7 @@ static void handle_recover(struct atl_request *request, const ProtobufCMessage *
     Atoll__Replication__V1__ReplicaWork *spec =
         new_spec(replicas, request, vmid, record != NULL && record->container, arena);
     pb_replication_replica_work_set_start(spec, !params->has_start || params->start);
+    pb_replication_replica_work_set_node_is_off(spec, params->node_is_off);
     compute_task_reply(replicas->compute, request, spec->container ? "vzrecover" : "qmrecover",
                        atl_arena_format(arena, "%" PRIu32, vmid), &spec->base);
 }

@@ -146,7 +146,7 @@ enum atl_code compute_replica_task_adopt(struct atl_task *task, const uint8_t *s
 /* --- recovery by command --- */
 
 /* Checks the replica before the guest moves. config-store refuses while the old node may still run it. */
-static enum atl_code take_guest(struct compute_guest_task *guest, struct atl_error *err)
+static enum atl_code take_guest(struct compute_guest_task *guest, bool node_is_off, struct atl_error *err)
 {
     const struct compute_replica_settling how = {0};
     struct compute_replica_record record = {0};
@@ -173,6 +173,7 @@ static enum atl_code take_guest(struct compute_guest_task *guest, struct atl_err
     if (code != ATL_OK)
         return code;
     request.vmid = guest->vmid;
+    request.has_node_is_off = request.node_is_off = node_is_off;
     request.target = atl_arena_strdup(guest->arena, guest->node);
     return atl_task_call(guest->task, &atl_rpc_cluster_v1_ClusterConfig_MoveGuest, &request.base, 0,
                          guest->arena, &output, err);
@@ -202,7 +203,7 @@ enum atl_code compute_replica_task_recover(struct atl_task *task, const uint8_t 
     WORKER_AT_EXIT struct worker worker;
     enum atl_code code = init_worker(&worker, task, spec, size, err);
     if (code == ATL_OK)
-        code = take_guest(worker.sync.guest, err);
+        code = take_guest(worker.sync.guest, worker.spec->node_is_off, err);
     if (code == ATL_OK)
         code = adopt_replica(&worker.sync, err);
     if (code != ATL_OK || !worker.spec->start)

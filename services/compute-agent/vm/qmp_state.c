@@ -57,6 +57,8 @@ enum atl_code compute_qmp_read_status(struct compute_vm_task *worker, char statu
 static bool is_drive(const char *qdev, const char *drive)
 {
     char alias[24];
+    if (strcmp(drive, "efidisk0") == 0) /* "/machine/system.flash1" */
+        return strncmp(qdev, "/machine/peripheral", 19) != 0 && strstr(qdev, ".flash1") != NULL;
     (void)snprintf(alias, sizeof alias, "ua-%.16s", drive);
     const char *at = strstr(qdev, alias);
     return at != NULL && strspn(at + strlen(alias), "0123456789") == 0;

@@ -283,6 +283,11 @@ void compute_vm_get_config(struct atl_request *request, const ProtobufCMessage *
     reply.config = in->current || of_snapshot ? file.main->config : compute_config_next(&file, arena);
     if (reply.config->cipassword != NULL)
         reply.config->cipassword = copy_text(arena, ATL_SECRET_MASK);
+    const Atoll__Qemu__V1__Boot *boot = reply.config->boot;
+    if (boot != NULL && boot->legacy == NULL && (boot->order == NULL || boot->order[0] == '\0')) {
+        reply.config->boot = pb_qemu_boot_new(arena); /* clients expect one blank for an empty order */
+        reply.config->boot->legacy = copy_text(arena, " ");
+    }
     char *notes = reply.config->description;
     for (size_t end = notes != NULL ? strlen(notes) : 0; end > 0 && isspace((unsigned char)notes[end - 1]);)
         notes[--end] = '\0';

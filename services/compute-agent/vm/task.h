@@ -134,6 +134,8 @@ ATL_MUST_CHECK enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker
                                                   const struct compute_machine *machine,
                                                   struct atl_error *err);
 void compute_vm_stop_tpm(struct compute_vm_task *worker);
+/* Ends swtpm without its last write: after a migration, the volume may belong to the other node. */
+void compute_vm_kill_tpm(struct compute_vm_task *worker);
 /* The path of a small file about a VM, next to its run folder. Unlike that folder, QEMU cannot write there.
  */
 char *compute_vm_note_path(const char *run_dir, uint32_t vmid, const char *name, struct atl_arena *arena);

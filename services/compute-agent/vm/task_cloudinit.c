@@ -32,7 +32,8 @@ static void remove_staging(struct staging *staging)
                                         "meta-data",
                                         "vendor-data",
                                         "context.sh",
-                                        "image.iso"};
+                                        "image.iso",
+                                        "image.qcow2"};
     static const char *const folders[] = {"openstack/latest", "openstack/content", "openstack", "."};
     char path[4352];
     if (staging->path[0] == '\0')
@@ -75,24 +76,44 @@ static enum atl_code build_image(const struct staging *staging, const char *labe
                           : atl_fail(err, code, NULL, "cannot create the cloud-init drive: %s", error.text);
 }
 
-static enum atl_code copy_image(const struct staging *staging, const char *to, struct atl_error *err)
+/* qemu-img reads only the staged file, not the volume, which QEMU's user can change. */
+static enum atl_code convert_image(const char *from, const char *to, struct atl_error *err)
 {
-    char path[4200];
-    (void)snprintf(path, sizeof path, "%s/image.iso", staging->path);
-    ATL_BUF_AT_EXIT struct atl_buf image = {0};
-    const struct atl_fs_write_options options = {.sync = true};
-    bool done = atl_fs_read(path, IMAGE_MAX - 1, NULL, &image, NULL) == ATL_OK && image.length > 0 &&
-                atl_fs_write(to, image.data, image.length, &options, NULL) == ATL_OK;
-    return done ? ATL_OK
-                : atl_fail(err, ATL_E_IO, NULL, "cannot write the cloud-init drive '%s': %s", to,
-                           strerror(errno));
+    const char *const argv[] = {"qemu-img", "convert", "-fraw", "-Oqcow2", from, to, NULL};
+    const struct atl_process_options options = {.argv = argv, .capture = 65536, .timeout = 30 * ATL_SECOND};
+    if (truncate(from, IMAGE_MAX) < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot create the cloud-init drive: %s", strerror(errno));
+    return atl_process_run(&options, NULL, NULL, err);
 }
 
-static const char *drive_path(struct compute_vm_task *worker, const struct compute_machine *machine)
+static enum atl_code copy_image(const struct staging *staging, const struct compute_volume *volume,
+                                struct atl_arena *arena, struct atl_error *err)
+{
+    const bool is_qcow2 = strcmp(volume->format, "qcow2") == 0;
+    const char *iso = atl_arena_format(arena, "%s/image.iso", staging->path);
+    const char *qcow2 = atl_arena_format(arena, "%s/image.qcow2", staging->path);
+    ATL_BUF_AT_EXIT struct atl_buf image = {0};
+    struct atl_error error = {0};
+    enum atl_code code = atl_fs_read(iso, IMAGE_MAX - 1, NULL, &image, &error);
+    if (code == ATL_OK && is_qcow2) {
+        atl_buf_done(&image);
+        code = convert_image(iso, qcow2, &error);
+    }
+    if (code == ATL_OK && is_qcow2)
+        code = atl_fs_read(qcow2, 2 * (size_t)IMAGE_MAX, NULL, &image, &error);
+    if (code == ATL_OK)
+        code = atl_fs_write(volume->path, image.data, image.length,
+                            &(const struct atl_fs_write_options){.sync = true}, &error);
+    return code == ATL_OK ? ATL_OK
+                          : atl_fail(err, ATL_E_IO, NULL, "cannot write the cloud-init drive '%s': %s",
+                                     volume->path, error.text);
+}
+
+static const struct compute_volume *drive_volume(struct compute_vm_task *worker,
+                                                 const struct compute_machine *machine)
 {
     const struct compute_drive *drive = compute_cloudinit_drive(worker->file.main->config, &worker->arena);
-    const struct compute_volume *volume = drive != NULL ? compute_machine_volume(machine, drive->name) : NULL;
-    return volume != NULL ? volume->path : NULL;
+    return drive != NULL ? compute_machine_volume(machine, drive->name) : NULL;
 }
 
 void compute_vm_read_host_dns(struct compute_cloudinit_info *info, struct atl_arena *arena)
@@ -153,8 +174,8 @@ static void record_settings(struct compute_vm_task *worker)
 enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
                                          const struct compute_machine *machine, struct atl_error *err)
 {
-    const char *path = drive_path(worker, machine);
-    if (path == NULL)
+    const struct compute_volume *volume = drive_volume(worker, machine);
+    if (volume == NULL || volume->path == NULL)
         return ATL_OK;
     struct compute_cloudinit_info info = {.vmid = worker->spec->vmid};
     struct compute_cloudinit cloudinit;
@@ -178,7 +199,7 @@ enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
     if (code == ATL_OK)
         code = build_image(&staging, cloudinit.label, err);
     if (code == ATL_OK)
-        code = copy_image(&staging, path, err);
+        code = copy_image(&staging, volume, &worker->arena, err);
     if (code == ATL_OK)
         record_settings(worker);
     return code;

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/vm/disks.h"
 #include "guest/ha.h"
@@ -42,6 +43,8 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
                                               .mac_prefix = "BC:24:11",
                                               .qemu_version = version != NULL ? version : "0.0"};
     compute_fill_defaults(&worker->file, &defaults);
+    if (worker->file.main->config->pci_layout == NULL && !compute_is_arm(worker->file.main->config))
+        pb_qemu_config_copy_pci_layout(worker->file.main->config, &worker->arena, "fixed");
     return ATL_OK;
 }
 
@@ -189,7 +192,7 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker)
     }
     (void)snprintf(path, sizeof path, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task), worker->spec->vmid);
     (void)rmdir(path);
-    static const char *const notes[] = {"cloudinit", "stopped", "swtpm"};
+    static const char *const notes[] = {"cloudinit", "stopped", "swtpm", "swtpm-pid"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (size_t i = 0; i < ATL_COUNT(notes); i++)
         (void)unlink(

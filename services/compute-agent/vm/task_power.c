@@ -365,6 +365,7 @@ enum atl_code compute_vm_task_start(struct atl_task *task, const uint8_t *spec, 
 enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err)
 {
     enum compute_state state = COMPUTE_STOPPED;
+    compute_vm_kill_tpm(worker);
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code != ATL_OK || state == COMPUTE_STOPPED)
         return code;

@@ -6,6 +6,8 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pwd.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -46,6 +48,33 @@ void compute_vm_stop_tpm(struct compute_vm_task *worker)
     (void)unlink(socket_path(worker));
 }
 
+static const char *pid_path(struct compute_vm_task *worker)
+{
+    return compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, "swtpm-pid",
+                                &worker->arena);
+}
+
+static enum atl_code note_pid(struct compute_vm_task *worker, pid_t pid, struct atl_error *err)
+{
+    const char *text =
+        atl_arena_format(&worker->arena, "%d %" PRIu64 "\n", (int)pid, atl_process_started(pid));
+    return atl_fs_write(pid_path(worker), text, strlen(text), &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_TRUNC, .mode = 0600}, err);
+}
+
+void compute_vm_kill_tpm(struct compute_vm_task *worker)
+{
+    char text[64];
+    char *rest = NULL;
+    if (atl_fs_read_text(pid_path(worker), text, sizeof text, NULL, NULL) != ATL_OK)
+        return;
+    const pid_t pid = (pid_t)strtol(text, &rest, 10);
+    const uint64_t started = strtoull(rest, NULL, 10);
+    if (pid > 1 && started != 0 && atl_process_started(pid) == started)
+        (void)kill(pid, SIGKILL);
+    (void)unlink(socket_path(worker));
+    (void)unlink(pid_path(worker));
+}
+
 static void on_swtpm_ended(const struct atl_process_end *end, void *user)
 {
     (void)end;
@@ -61,6 +90,11 @@ static enum atl_code run_swtpm(struct compute_vm_task *worker, const struct atl_
     enum atl_code code = atl_process_start(loop, options, on_swtpm_ended, &ended, &process, err);
     if (code != ATL_OK)
         return code;
+    code = note_pid(worker, atl_process_pid(process), err);
+    if (code != ATL_OK) {
+        atl_process_free(process);
+        return code;
+    }
     for (atl_ns end = atl_clock_monotonic() + READY_WITHIN; !ended && atl_clock_monotonic() < end;) {
         if (send_command(worker, GET_CAPABILITY)) {
             atl_process_detach(&process);

@@ -240,16 +240,41 @@ static enum atl_code provide_iothread(struct hot *hot, const char *domain, struc
                                              err);
 }
 
-static enum atl_code plug_controller(struct hot *hot, uint32_t index, struct atl_error *err)
+static const char *scsi_name(const struct hot *hot, uint32_t index)
 {
-    const struct compute_drive *drive =
-        find_drive(hot, atl_arena_format(&hot->worker->arena, "scsi%" PRIu32, index));
+    return atl_arena_format(&hot->worker->arena, "scsi%" PRIu32, index);
+}
+
+/* A guest overlooks the request while it still adds the controller. *ret_domain is the domain afterwards. */
+static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, const char **ret_domain,
+                                       struct atl_error *err)
+{
+    const char *xml = atl_arena_format(&hot->worker->arena, "<controller type='scsi' index='%" PRIu32 "'/>", index);
+    struct atl_wait wait = atl_task_wait(hot->worker->task, 2 * RELEASE_WITHIN, 500 * ATL_MS);
+    do {
+        (void)send_device(hot, COMPUTE_DETACH, xml, NULL); /* it fails while an earlier request is open */
+        enum atl_code code = read_domain(hot->worker, ret_domain, err);
+        if (code != ATL_OK || !compute_domain_has_controller(*ret_domain, index))
+            return code;
+    } while (atl_wait_pause(&wait));
+    return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest has not released the SCSI controller");
+}
+
+/* drive: the disk that the controller is for; NULL: it only fills a gap. */
+static enum atl_code plug_controller(struct hot *hot, uint32_t index, const struct compute_drive *drive,
+                                     struct atl_error *err)
+{
+    const bool has_iothread = drive != NULL && compute_drive_wants_iothread(hot->guest.config, drive);
+    const int64_t queues = drive != NULL && drive->drive->queues > 0 ? drive->drive->queues : 0;
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     const char *domain = "";
     enum atl_code code = read_domain(hot->worker, &domain, err);
-    if (code != ATL_OK || compute_domain_has_controller(domain, index))
-        return code;
-    if (drive != NULL && compute_drive_wants_iothread(hot->guest.config, drive))
+    if (code == ATL_OK && compute_domain_has_controller(domain, index)) {
+        if (drive == NULL || compute_domain_controller_fits(domain, index, has_iothread, (uint64_t)queues))
+            return ATL_OK;
+        code = unplug_controller(hot, index, &domain, err);
+    }
+    if (code == ATL_OK && has_iothread)
         code = provide_iothread(hot, domain, err);
     if (code != ATL_OK)
         return code;
@@ -257,9 +282,23 @@ static enum atl_code plug_controller(struct hot *hot, uint32_t index, struct atl
     return send_device(hot, COMPUTE_ATTACH, xml.out.data, err);
 }
 
+/* Removes the unused controllers above the last disk. One that the guest keeps does no harm. */
+static void unplug_idle_controllers(const struct hot *hot)
+{
+    enum { CONTROLLERS = 31 };
+    const char *domain = "";
+    enum atl_code code = read_domain(hot->worker, &domain, NULL);
+    for (uint32_t index = CONTROLLERS; code == ATL_OK && index-- > 0;) {
+        if (compute_domain_has(domain, scsi_name(hot, index)))
+            return;
+        if (compute_domain_has_controller(domain, index))
+            code = unplug_controller(hot, index, &domain, NULL);
+    }
+}
+
 /*
  * Adds the I/O thread and the controller of a new disk. The lower controllers come too, because libvirt would
- * add them on the target of a migration. All of them stay until the guest stops, for later disks.
+ * add them on the target of a migration. I/O threads stay until the guest stops, for later disks.
  */
 static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *drive, struct atl_error *err)
 {
@@ -268,9 +307,12 @@ static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *d
     if (hot->domain == NULL || drive == NULL)
         return ATL_OK;
     if (drive->bus == COMPUTE_SCSI && compute_scsi_is_single(hot->guest.config)) {
-        for (uint32_t index = 0; code == ATL_OK && index <= drive->index; index++)
-            code = plug_controller(hot, index, err);
-        return code;
+        for (uint32_t index = 0; code == ATL_OK && index < drive->index; index++) {
+            const struct compute_drive *lower = find_drive(hot, scsi_name(hot, index));
+            code = plug_controller(
+                hot, index, compute_domain_has(hot->domain, scsi_name(hot, index)) ? NULL : lower, err);
+        }
+        return code == ATL_OK ? plug_controller(hot, drive->index, drive, err) : code;
     }
     if (!compute_drive_wants_iothread(hot->guest.config, drive))
         return ATL_OK;
@@ -325,7 +367,12 @@ static enum atl_code hotplug_drive_or_net(struct hot *hot, enum compute_hot_kind
         code = compute_vm_write_cloudinit(hot->worker, &hot->machine, err);
     if (code == ATL_OK)
         code = send_device(hot, action, xml.out.data, err);
-    return code == ATL_OK && action == COMPUTE_DETACH ? await_release(hot, name, err) : code;
+    if (code != ATL_OK || action != COMPUTE_DETACH)
+        return code;
+    code = await_release(hot, name, err);
+    if (code == ATL_OK && strncmp(name, "scsi", 4) == 0 && compute_scsi_is_single(config))
+        unplug_idle_controllers(hot);
+    return code;
 }
 
 static enum atl_code hotplug_setting(struct hot *hot, enum compute_hot_kind kind, const char *name,

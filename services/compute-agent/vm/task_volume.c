@@ -14,6 +14,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "pure/volid.h"
 #include "vm/task.h"
 
@@ -65,17 +66,16 @@ static enum atl_code alloc_volume(struct compute_vm_task *worker, const struct c
     request.storage = storage;
     request.vmid = worker->spec->vmid;
     pb_storage_alloc_request_set_purpose(&request, new_volume->cloudinit ? "cloudinit" : "images");
-    request.format = new_volume->cloudinit ? NULL : item->drive->format;
+    request.format = item->drive->format;
+    if (new_volume->cloudinit && request.format != NULL && strcmp(request.format, "qcow2") != 0)
+        request.format = NULL;
     request.size_bytes = new_volume->cloudinit ? cloudinit_bytes : new_volume->size_bytes;
     request.has_keep = new_volume->cloudinit;
     request.keep = new_volume->cloudinit;
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
-    const ProtobufCMessage *output = NULL;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Alloc, &request.base, 0,
-                                       &worker->arena, &output, err);
+    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
     if (code != ATL_OK)
         return code;
-    volume = (const Atoll__Storage__V1__AllocatedVolume *)output;
     if (!atl_volid_named(worker->guest.file.bytes, worker->guest.file.size,
                          volume->volid)) /* a cloud-init drive is reused */
         add_created(worker, created, volume->volid);

@@ -8,6 +8,7 @@
 #include "core/ct/build.h"
 #include "core/ct/command.h"
 #include "core/ct/helper_spec.h"
+#include "pure/lxc_keys.h"
 #include "pure/nul_list.h"
 
 void compute_ct_add(struct compute_ct_build *build, const char *key, const char *value)
@@ -213,7 +214,7 @@ static enum atl_code add_raw(struct compute_ct_build *build, const struct atl_li
 {
     bool own_map = false;
     for (size_t i = 0; i < raw_count; i++) {
-        if (!compute_ct_raw_allowed(raw[i].key))
+        if (!atl_lxc_key_is_allowed(raw[i].key))
             return atl_fail(build->err, ATL_E_INVALID, raw[i].key,
                             "the raw setting '%s' is not allowed in a container configuration", raw[i].key);
         own_map = own_map || strcmp(raw[i].key, "lxc.idmap") == 0;

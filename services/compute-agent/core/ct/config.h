@@ -125,9 +125,6 @@ size_t compute_ct_choose_cpus(uint32_t cores_needed, const uint32_t *load, uint3
 /* Formats sorted CPU numbers as "0-2,5". */
 char *compute_ct_cpu_list(const uint32_t *cpus, size_t count, struct atl_arena *arena);
 
-/* True if a configuration file may contain this raw key. */
-bool compute_ct_raw_allowed(const char *key);
-
 /* Name of the host's side of net[index]: "veth101i0". */
 char *compute_ct_veth(uint32_t vmid, uint32_t index, struct atl_arena *arena);
 

@@ -35,7 +35,7 @@ static enum compute_ha_outcome check_move(const Atoll__Ha__V1__HaTask *params,
     bool is_moving = is_in(resource, "migrate") || is_in(resource, "relocate");
     bool on_target = params->target != NULL && strcmp(resource->node, params->target) == 0;
     bool is_stable = is_in(resource, "started") || is_in(resource, "stopped");
-    bool missed = false;
+    bool missed = resource->move_failure != NULL;
     for (size_t i = 0; params->target != NULL && i < resource->n_missed; i++)
         missed = missed || strcmp(resource->missed[i], params->target) == 0;
     if (on_target)

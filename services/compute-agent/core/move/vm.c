@@ -43,6 +43,22 @@ static void add_size(struct compute_move_volume *volume, const char *size)
         volume->declared_size = bytes;
 }
 
+static void add_firmware(struct list *list, const Atoll__Qemu__V1__Config *config)
+{
+    struct compute_move_volume *efi =
+        config->efidisk0 != NULL ? add_volume(list, "efidisk0", config->efidisk0->file) : NULL;
+    if (efi != NULL) {
+        efi->is_idle = !compute_uses_efi_disk(config);
+        add_size(efi, config->efidisk0->size);
+    }
+    struct compute_move_volume *tpm =
+        config->tpmstate0 != NULL ? add_volume(list, "tpmstate0", config->tpmstate0->file) : NULL;
+    if (tpm != NULL) {
+        tpm->is_tpm = true;
+        add_size(tpm, config->tpmstate0->size);
+    }
+}
+
 static void add_config(struct list *list, const Atoll__Qemu__V1__Config *config, bool pending)
 {
     size_t count = 0;
@@ -58,10 +74,7 @@ static void add_config(struct list *list, const Atoll__Qemu__V1__Config *config,
         volume->declared_shared = drive->has_shared && drive->shared;
         add_size(volume, drive->size);
     }
-    if (config->efidisk0 != NULL)
-        add_size(add_volume(list, "efidisk0", config->efidisk0->file), config->efidisk0->size);
-    if (config->tpmstate0 != NULL)
-        add_size(add_volume(list, "tpmstate0", config->tpmstate0->file), config->tpmstate0->size);
+    add_firmware(list, config);
     for (size_t i = 0; i < config->n_unused; i++) {
         char name[24];
         (void)snprintf(name, sizeof name, "unused%" PRIu32, config->unused[i]->index);

@@ -12,7 +12,7 @@ enum compute_move {
     COMPUTE_MOVE_NONE,     /* both nodes see it */
     COMPUTE_MOVE_COPY,     /* copied while it is not in use */
     COMPUTE_MOVE_MIRROR,   /* mirrored while the guest writes */
-    COMPUTE_MOVE_RECREATE, /* recreated from the configuration (cloud-init) */
+    COMPUTE_MOVE_RECREATE, /* filled on the target: cloud-init, and the TPM from QEMU's state */
 };
 const char *compute_move_to_text(enum compute_move move);
 
@@ -24,6 +24,8 @@ struct compute_move_volume {
     bool cdrom;
     bool cloudinit;
     bool unused;
+    bool is_tpm;
+    bool is_idle;           /* an EFI disk that the firmware does not use */
     bool is_memory;         /* of a snapshot */
     bool pending;           /* only the configuration of the next start names it */
     bool is_path;           /* a host file or device outside any storage */

@@ -13,13 +13,10 @@
 static void plan_local(const struct compute_move_input *input, struct compute_move_volume *volume,
                        struct atl_errors *errors)
 {
-    if (volume->generation != NULL && (!input->running || volume->read_only))
+    if (volume->generation != NULL && (!input->running || volume->read_only || volume->is_tpm))
         volume->move = COMPUTE_MOVE_COPY;
     else if (volume->cloudinit)
         volume->move = COMPUTE_MOVE_RECREATE;
-    else if (volume->generation == NULL && compute_volume_is_linked(volume->volid))
-        atl_errors_add(errors, volume->name,
-                       "'%s' is a local linked clone; move the disk or make a full clone", volume->volid);
     else if (volume->generation == NULL && compute_volume_is_base(volume->volid) && input->running)
         atl_errors_add(errors, volume->name, "cannot migrate the base volume '%s' while the guest is running",
                        volume->volid);
@@ -28,17 +25,16 @@ static void plan_local(const struct compute_move_input *input, struct compute_mo
                        volume->volid, volume->storage);
     else if (!input->running)
         volume->move = COMPUTE_MOVE_COPY;
-    else if (strcmp(volume->name, "efidisk0") == 0 && !volume->pending)
-        atl_errors_add(errors, volume->name,
-                       "cannot migrate an EFI disk on the local storage '%s' while the guest is running",
-                       volume->storage);
+    else if (volume->is_tpm && !volume->pending)
+        volume->move = COMPUTE_MOVE_RECREATE;
     else if (!input->with_local_disks && volume->generation == NULL)
         atl_errors_add(
             errors, "with-local-disks",
             "%s: '%s' is on the local storage '%s'; add --with-local-disks 1 to move local disks too",
             volume->name, volume->volid, volume->storage);
     else
-        volume->move = volume->unused || volume->pending ? COMPUTE_MOVE_COPY : COMPUTE_MOVE_MIRROR;
+        volume->move =
+            volume->unused || volume->pending || volume->is_idle ? COMPUTE_MOVE_COPY : COMPUTE_MOVE_MIRROR;
 }
 
 void compute_move_plan(struct compute_move_input *input, struct atl_arena *arena, struct atl_errors *errors)
@@ -76,8 +72,6 @@ static void check_devices(const struct compute_move_input *input, struct atl_are
 static void check_live_state(const struct compute_move_input *input, struct atl_errors *errors)
 {
     const Atoll__Qemu__V1__Config *config = input->file->main->config;
-    if (input->running && config->tpmstate0 != NULL)
-        atl_errors_add(errors, "tpmstate0", "cannot migrate the TPM state while the guest is running");
     if (input->running && config->amd_sev != NULL)
         atl_errors_add(errors, "amd-sev", "cannot migrate encrypted memory while the guest is running");
 }
@@ -211,7 +205,8 @@ static void check_snapshots(const struct compute_move_input *input, struct atl_e
 {
     bool mirrored = false;
     for (size_t i = 0; i < input->volume_count; i++)
-        mirrored = mirrored || input->volumes[i].move == COMPUTE_MOVE_MIRROR;
+        mirrored = mirrored || input->volumes[i].move == COMPUTE_MOVE_MIRROR ||
+                   (input->volumes[i].move == COMPUTE_MOVE_RECREATE && input->volumes[i].is_tpm);
     for (size_t i = 1; mirrored && i < input->file->count; i++) {
         const char *name = input->file->sections[i].name;
         if (strcmp(name, "PENDING") != 0 && strncmp(name, "special:", 8) != 0)

@@ -6,6 +6,7 @@
 #include "core/ct/backup.h"
 #include "core/ct/slots.h"
 #include "core/vm/disks.h"
+#include "core/vm/domxml.h"
 #include "pure/volid.h"
 
 enum { SECTOR = 512 };
@@ -20,10 +21,13 @@ static bool is_included(const struct compute_disk *disk)
     return drive == NULL || ((!drive->has_replicate || drive->replicate) && !drive->shared);
 }
 
-static enum compute_replica_writer writer_of(const struct compute_disk *disk)
+static enum compute_replica_writer writer_of(const Atoll__Qemu__V1__Config *config,
+                                             const struct compute_disk *disk)
 {
     if (strcmp(disk->name, "tpmstate0") == 0)
         return COMPUTE_REPLICA_TPM;
+    if (strcmp(disk->name, "efidisk0") == 0 && !compute_uses_efi_disk(config))
+        return COMPUTE_REPLICA_NOBODY;
     bool only_reads = disk->role == COMPUTE_DISK_CLOUDINIT || compute_volume_is_base(disk->volid) ||
                       (disk->drive != NULL && (disk->drive->ro || disk->drive->snapshot));
     return only_reads ? COMPUTE_REPLICA_NOBODY : COMPUTE_REPLICA_QEMU;
@@ -45,7 +49,7 @@ struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config
         disks[count++] =
             (struct compute_replica_disk){.name = disk->name,
                                           .volid = atl_arena_strdup(arena, disk->volid),
-                                          .writer = writer_of(disk),
+                                          .writer = writer_of(config, disk),
                                           .has_iothread = disk->drive != NULL && disk->drive->iothread};
     }
     *ret_count = count;

@@ -164,6 +164,18 @@ static void remark_on_file(struct planner *planner, const struct compute_file *f
                            disk->name));
 }
 
+/*
+ * Atoll wrote no pci-layout before it had the fixed one. Its guests of that time name a stable update of
+ * Debian's QEMU as their creator; Proxmox VE never shipped those versions.
+ */
+static bool has_automatic_layout(const Atoll__Qemu__V1__MetaProperty *meta)
+{
+    const char *version = meta != NULL && meta->creation_qemu != NULL ? meta->creation_qemu : "";
+    if (strncmp(version, "7.2.", 4) == 0)
+        return strtoul(version + 4, NULL, 10) > 0;
+    return strncmp(version, "10.0.", 5) == 0 && strtoul(version + 5, NULL, 10) > 2;
+}
+
 /* Other writers put comments with their own data anywhere in the file. They are not the description. */
 static enum atl_code read_settings(struct planner *planner, struct atl_error *err)
 {
@@ -185,6 +197,8 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
         return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
     remark_on_file(planner, &file);
     file.main->config->n_unused = 0;
+    if (file.main->config->pci_layout == NULL && !has_automatic_layout(file.main->state->meta))
+        pb_qemu_config_copy_pci_layout(file.main->config, planner->arena, "fixed");
     /* Each value passes the checks of a parameter. */
     const struct compute_setting *list = compute_settings(file.main->config, planner->arena, &count);
     for (size_t i = 0; i < count; i++) {

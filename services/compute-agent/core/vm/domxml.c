@@ -5,8 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SPARE_PORTS = 6, NAMED_UUID = 37 };
-enum { ARGS_SLOT_FIRST = 0x19 }; /* counts down; q35 has its own devices above it, and libvirt counts up */
+enum { NAMED_UUID = 37 };
 
 /* --- identity ---------------------------------------------------------------------------------------------
  */
@@ -150,25 +149,6 @@ static void domain_vcpu(const struct compute_guest *guest, struct compute_xml *x
 /* --- small devices ----------------------------------------------------------------------------------------
  */
 
-static void pci_ports(const struct compute_guest *guest, struct compute_xml *xml)
-{
-    const Atoll__Qemu__V1__Config *config = guest->config;
-    if (!compute_has_pcie(config))
-        return;
-    bool hotplug = compute_hotplug_has(config, "disk") || compute_hotplug_has(config, "network");
-    /* Each configured device needs a port. Controllers, console channel, balloon etc. need five more. */
-    size_t count = config->n_virtio + config->n_net + config->n_scsi + config->n_hostpci +
-                   config->n_virtiofs + 5 + (hotplug ? SPARE_PORTS : 0);
-    compute_xml_empty(xml, "controller", "type", "pci", "index", "0", "model", "pcie-root", NULL);
-    for (size_t i = 1; i <= count && i < 200; i++) {
-        compute_xml_begin(xml, "controller");
-        compute_xml_attr(xml, "type", "pci");
-        compute_xml_attr_uint(xml, "index", i);
-        compute_xml_attr(xml, "model", "pcie-root-port");
-        compute_xml_end(xml);
-    }
-}
-
 static void domain_balloon(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
     if (config->has_balloon && config->balloon == 0) {
@@ -178,11 +158,13 @@ static void domain_balloon(const Atoll__Qemu__V1__Config *config, struct compute
     compute_xml_begin(xml, "memballoon");
     compute_xml_attr(xml, "model", "virtio");
     compute_xml_empty(xml, "stats", "period", "2", NULL);
+    compute_xml_pci_address(config, COMPUTE_PCI_BALLOON, 0, xml);
     compute_xml_end(xml);
 }
 
-static void domain_rng(const Atoll__Qemu__V1__Rng0 *rng, struct compute_xml *xml)
+static void domain_rng(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
+    const Atoll__Qemu__V1__Rng0 *rng = config->rng0;
     if (rng == NULL)
         return;
     uint64_t bytes = rng->has_max_bytes && rng->max_bytes >= 0 ? (uint64_t)rng->max_bytes : 1024;
@@ -199,6 +181,7 @@ static void domain_rng(const Atoll__Qemu__V1__Rng0 *rng, struct compute_xml *xml
     compute_xml_attr(xml, "model", "random");
     compute_xml_text(xml, rng->source != NULL ? rng->source : "/dev/urandom");
     compute_xml_end(xml);
+    compute_xml_pci_address(config, COMPUTE_PCI_RNG, 0, xml);
     compute_xml_end(xml);
 }
 
@@ -212,15 +195,33 @@ static void domain_agent(const Atoll__Qemu__V1__Config *config, struct compute_x
     compute_xml_end(xml);
 }
 
-static void domain_watchdog(const Atoll__Qemu__V1__Watchdog *watchdog, struct compute_xml *xml)
+static void domain_watchdog(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
+    const Atoll__Qemu__V1__Watchdog *watchdog = config->watchdog;
     if (watchdog == NULL)
         return;
     const char *model = watchdog->model != NULL ? watchdog->model : "i6300esb";
     const char *action = watchdog->action;
     if (action != NULL && strcmp(action, "debug") == 0)
         action = "none"; /* libvirt has no such action */
-    compute_xml_empty(xml, "watchdog", "model", model, "action", action, NULL);
+    compute_xml_begin(xml, "watchdog");
+    compute_xml_attr(xml, "model", model);
+    compute_xml_attr(xml, "action", action);
+    if (strcmp(model, "i6300esb") == 0)
+        compute_xml_pci_address(config, COMPUTE_PCI_WATCHDOG, 0, xml);
+    compute_xml_end(xml);
+}
+
+/* Follows the channels. Otherwise libvirt would add their controller in the first free slot. */
+static void channel_controller(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+{
+    if (!compute_has_fixed_pci(config) || strstr(xml->out.data, "<channel ") == NULL)
+        return;
+    compute_xml_begin(xml, "controller");
+    compute_xml_attr(xml, "type", "virtio-serial");
+    compute_xml_attr(xml, "index", "0");
+    compute_xml_pci_address(config, COMPUTE_PCI_CHANNELS, 0, xml);
+    compute_xml_end(xml);
 }
 
 static void domain_devices(const struct compute_guest *guest, struct compute_xml *xml)
@@ -228,14 +229,15 @@ static void domain_devices(const struct compute_guest *guest, struct compute_xml
     const Atoll__Qemu__V1__Config *config = guest->config;
     compute_xml_begin(xml, "devices");
     compute_xml_element(xml, "emulator", guest->machine->emulator);
-    pci_ports(guest, xml);
+    compute_xml_pci_buses(config, xml);
     compute_xml_storage(guest, xml);
     compute_xml_nets(guest, xml);
     compute_xml_consoles(guest, xml);
     domain_agent(config, xml);
+    channel_controller(config, xml);
     domain_balloon(config, xml);
-    domain_rng(config->rng0, xml);
-    domain_watchdog(config->watchdog, xml);
+    domain_rng(config, xml);
+    domain_watchdog(config, xml);
     compute_xml_host_devices(guest, xml);
     compute_xml_platform_devices(guest, xml);
     compute_xml_end(xml);
@@ -305,10 +307,13 @@ static void domain_args(const struct compute_guest *guest, struct compute_xml *x
     const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest),
                                       guest->config->args != NULL ? guest->config->args : "");
     compute_xml_begin(xml, "qemu:commandline");
-    unsigned int slot = ARGS_SLOT_FIRST;
+    uint32_t placed = 0;
     for (const char *last = "", *word; (word = next_word(&at, guest->arena)) != NULL; last = word) {
-        if (strcmp(last, "-device") == 0 && slot > 2 && needs_slot(guest, word))
-            word = atl_arena_format(guest->arena, "%s,addr=0x%x", word, slot--);
+        const uint32_t slot = compute_pci_free_slot(guest->config, placed);
+        if (strcmp(last, "-device") == 0 && slot > 0 && needs_slot(guest, word)) {
+            word = atl_arena_format(guest->arena, "%s,addr=0x%" PRIx32, word, slot);
+            placed++;
+        }
         compute_xml_empty(xml, "qemu:arg", "value", word, NULL);
     }
     compute_xml_end(xml);

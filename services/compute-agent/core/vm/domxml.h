@@ -93,6 +93,7 @@ bool compute_drive_wants_iothread(const Atoll__Qemu__V1__Config *config, const s
 uint32_t compute_domain_iothreads(const char *xml);
 uint32_t compute_domain_free_iothread(const char *xml);
 bool compute_domain_has_controller(const char *xml, uint32_t index);
+bool compute_domain_controller_fits(const char *xml, uint32_t index, bool has_iothread, uint64_t queues);
 
 /* An I/O limit of a disk, with libvirt's name. 0: no limit. */
 enum { COMPUTE_DISK_LIMITS = 18 };
@@ -146,6 +147,7 @@ bool compute_agent_uses_isa(const Atoll__Qemu__V1__Config *config);
 uint32_t compute_free_serial_port(const Atoll__Qemu__V1__Config *config);
 bool compute_has_spice(const Atoll__Qemu__V1__Config *config);
 bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config);
+bool compute_uses_efi_disk(const Atoll__Qemu__V1__Config *config);
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config);
 bool compute_can_hotplug_memory(const Atoll__Qemu__V1__Config *config);
 /* Is the device redirected by a SPICE client? */
@@ -203,6 +205,32 @@ void compute_xml_clock(const struct compute_guest *guest, struct compute_xml *xm
 void compute_xml_storage(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml);
+/* In domxml_pci.c. Without the fixed layout, the functions for addresses write nothing. */
+enum compute_pci_kind {
+    COMPUTE_PCI_BALLOON,
+    COMPUTE_PCI_CHANNELS, /* the virtio-serial controller */
+    COMPUTE_PCI_FOLDER,
+    COMPUTE_PCI_HOST,
+    COMPUTE_PCI_NET,
+    COMPUTE_PCI_RNG,
+    COMPUTE_PCI_SATA,
+    COMPUTE_PCI_SCSI,
+    COMPUTE_PCI_SHMEM,
+    COMPUTE_PCI_SINGLE, /* a controller of virtio-scsi-single */
+    COMPUTE_PCI_SOUND,
+    COMPUTE_PCI_VIRTIO,
+    COMPUTE_PCI_WATCHDOG,
+    COMPUTE_PCI_XHCI,
+};
+bool compute_has_fixed_pci(const Atoll__Qemu__V1__Config *config);
+void compute_xml_pci_buses(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml);
+void compute_xml_pci_address(const Atoll__Qemu__V1__Config *config, enum compute_pci_kind kind,
+                             uint32_t index, struct compute_xml *xml);
+void compute_xml_hostpci_address(const Atoll__Qemu__V1__Config *config,
+                                 const Atoll__Qemu__V1__HostpciSlot *slot, uint32_t function, bool has_more,
+                                 struct compute_xml *xml);
+/* The slot of the root bus for a device of `args`, counted from 0. Returns 0 if none is left. */
+uint32_t compute_pci_free_slot(const Atoll__Qemu__V1__Config *config, uint32_t number);
 /* In domxml_host.c and domxml_platform.c. */
 void compute_xml_host_devices(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_overrides(const struct compute_guest *guest, struct compute_xml *xml);

@@ -158,7 +158,7 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     compute_xml_begin(xml, "driver");
     compute_xml_attr(xml, "name", "qemu");
     if (compute_drive_is_cdrom(drive)) {
-        compute_xml_attr(xml, "type", "raw");
+        compute_xml_attr(xml, "type", compute_drive_is_cloudinit(drive) ? volume->format : "raw");
         compute_xml_end(xml);
         return;
     }
@@ -263,8 +263,10 @@ static void disk_address(const struct compute_guest *guest, const struct compute
     uint32_t bus = 0;
     uint32_t target = 0;
     uint32_t unit = item->index;
-    if (item->bus == COMPUTE_VIRTIO)
-        return; /* libvirt assigns the PCI address */
+    if (item->bus == COMPUTE_VIRTIO) {
+        compute_xml_pci_address(config, COMPUTE_PCI_VIRTIO, item->index, xml);
+        return;
+    }
     if (item->bus == COMPUTE_IDE && !compute_is_q35(config)) {
         bus = item->index / 2;
         unit = item->index % 2;
@@ -426,6 +428,9 @@ void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t ind
             compute_xml_end(xml);
         }
     }
+    compute_xml_pci_address(guest->config,
+                            compute_scsi_is_single(guest->config) ? COMPUTE_PCI_SINGLE : COMPUTE_PCI_SCSI,
+                            index, xml);
     compute_xml_end(xml);
 }
 
@@ -460,6 +465,7 @@ void compute_xml_storage(const struct compute_guest *guest, struct compute_xml *
     }
     if (config->n_sata > 0) {
         begin_controller(xml, "sata", compute_is_q35(config) ? 1 : 0, NULL);
+        compute_xml_pci_address(config, COMPUTE_PCI_SATA, 0, xml);
         compute_xml_end(xml);
     }
     size_t count = 0;

@@ -49,7 +49,7 @@ static void pci_address(const struct compute_guest *guest, char *address, struct
 
 /* The ROM, the boot order and the overrides apply to the first function. */
 static void pci_function(const struct compute_guest *guest, const Atoll__Qemu__V1__HostpciSlot *slot,
-                         char *address, unsigned int number, struct compute_xml *xml)
+                         char *address, unsigned int number, bool has_more, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Hostpci *pci = slot->value;
     const char *name = slot_name(guest, "hostpci", slot->index);
@@ -80,6 +80,7 @@ static void pci_function(const struct compute_guest *guest, const Atoll__Qemu__V
                       number == 0 ? atl_arena_format(guest->arena, "ua-%s", name)
                                   : atl_arena_format(guest->arena, "ua-%s-%u", name, number),
                       NULL);
+    compute_xml_hostpci_address(guest->config, slot, number, has_more, xml);
     compute_xml_end(xml);
 }
 
@@ -92,7 +93,7 @@ static void pci_device(const struct compute_guest *guest, const Atoll__Qemu__V1_
     char *at = atl_arena_strdup(guest->arena, source);
     unsigned int number = 0;
     for (char *address = NULL; (address = atl_text_item(&at, ",")) != NULL;)
-        pci_function(guest, slot, address, number++, xml);
+        pci_function(guest, slot, address, number++, strchr(source, ',') != NULL, xml);
 }
 
 /* --- USB --- */
@@ -157,6 +158,7 @@ static void shared_folder(const struct compute_guest *guest, const Atoll__Qemu__
     compute_xml_end(xml);
     compute_xml_empty(xml, "source", "dir", path, NULL);
     compute_xml_empty(xml, "target", "dir", share->dirid, NULL);
+    compute_xml_pci_address(guest->config, COMPUTE_PCI_FOLDER, slot->index, xml);
     compute_xml_end(xml);
 }
 

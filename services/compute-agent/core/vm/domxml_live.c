@@ -81,11 +81,33 @@ uint32_t compute_domain_free_iothread(const char *xml)
     }
 }
 
+/* libvirt prints a controller of another model for a gap in the numbers. */
+static const char *find_controller(const char *xml, uint32_t index)
+{
+    char element[80];
+    (void)snprintf(element, sizeof element, "<controller type='scsi' index='%" PRIu32 "' model='virtio-scsi'",
+                   index);
+    return strstr(xml, element);
+}
+
 bool compute_domain_has_controller(const char *xml, uint32_t index)
 {
-    char element[64];
-    (void)snprintf(element, sizeof element, "<controller type='scsi' index='%" PRIu32 "'", index);
-    return strstr(xml, element) != NULL;
+    return find_controller(xml, index) != NULL;
+}
+
+/* Returns the value of an attribute between `begin` and `end`, or 0. */
+static uint64_t number_in(const char *begin, const char *end, const char *attribute)
+{
+    const char *at = strstr(begin, attribute);
+    return at != NULL && at < end ? strtoull(at + strlen(attribute), NULL, 10) : 0;
+}
+
+bool compute_domain_controller_fits(const char *xml, uint32_t index, bool has_iothread, uint64_t queues)
+{
+    const char *begin = find_controller(xml, index);
+    const char *end = begin != NULL ? strstr(begin, "</controller>") : NULL;
+    return end != NULL && (number_in(begin, end, " iothread='") > 0) == has_iothread &&
+           number_in(begin, end, " queues='") == queues;
 }
 
 uint64_t compute_domain_memory_mib(const char *xml)

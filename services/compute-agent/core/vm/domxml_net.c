@@ -95,6 +95,7 @@ void compute_net_xml(const struct compute_guest *guest, const Atoll__Qemu__V1__N
                           NULL); /* without an option ROM, the firmware boots faster */
     }
     compute_xml_empty(xml, "alias", "name", alias, NULL);
+    compute_xml_pci_address(guest->config, COMPUTE_PCI_NET, slot->index, xml);
     compute_xml_end(xml);
 }
 
@@ -310,8 +311,12 @@ static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml 
     compute_xml_attr(xml, "type", "usb");
     compute_xml_attr(xml, "index", "0");
     const char *usb_model = compute_has_pcie(config) || config->n_usb > 0 ? "qemu-xhci" : "piix3-uhci";
-    compute_xml_attr(xml, "model", tablet || keyboard || config->n_usb > 0 ? usb_model : "none");
+    if (!tablet && !keyboard && config->n_usb == 0)
+        usb_model = "none";
+    compute_xml_attr(xml, "model", usb_model);
     compute_xml_attr(xml, "ports", config->n_usb > 0 ? "15" : NULL);
+    if (strcmp(usb_model, "qemu-xhci") == 0)
+        compute_xml_pci_address(config, COMPUTE_PCI_XHCI, 0, xml);
     compute_xml_end(xml);
 }
 

@@ -31,6 +31,11 @@ bool compute_uses_snp(const Atoll__Qemu__V1__Config *config)
     return config->amd_sev != NULL && text_is(config->amd_sev->type, "snp");
 }
 
+bool compute_uses_efi_disk(const Atoll__Qemu__V1__Config *config)
+{
+    return config->efidisk0 != NULL && compute_uses_ovmf(config) && !compute_uses_snp(config);
+}
+
 /* Debian's firmware for secure boot needs the system management mode of q35. */
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config)
 {
@@ -264,7 +269,10 @@ static void sound_device(const Atoll__Qemu__V1__Config *config, struct compute_x
         return;
     const char *model = text_is(audio->device, "intel-hda") ? "ich6" : "ich9";
     bool spice = compute_has_spice(config) && !text_is(audio->driver, "none");
-    compute_xml_empty(xml, "sound", "model", text_is(audio->device, "AC97") ? "ac97" : model, NULL);
+    compute_xml_begin(xml, "sound");
+    compute_xml_attr(xml, "model", text_is(audio->device, "AC97") ? "ac97" : model);
+    compute_xml_pci_address(config, COMPUTE_PCI_SOUND, 0, xml);
+    compute_xml_end(xml);
     compute_xml_empty(xml, "audio", "id", "1", "type", spice ? "spice" : "none", NULL);
 }
 
@@ -280,6 +288,7 @@ static void shared_memory(const struct compute_guest *guest, struct compute_xml 
                          : atl_arena_format(guest->arena, "atoll-shm-%" PRIu32, guest->vmid));
     compute_xml_empty(xml, "model", "type", "ivshmem-plain", NULL);
     write_mib(xml, "size", "M", (uint64_t)memory->size);
+    compute_xml_pci_address(guest->config, COMPUTE_PCI_SHMEM, 0, xml);
     compute_xml_end(xml);
 }
 

@@ -1,7 +1,7 @@
-/* The raw lxc.* keys that a container configuration may contain. */
-#include <string.h>
+/* The allowed raw keys of containers; see lxc_keys.h. */
+#include "pure/lxc_keys.h"
 
-#include "core/ct/config.h"
+#include <string.h>
 
 /*
  * A name that ends in a dot is a prefix. The list omits keys that Atoll controls (rootfs, log, names, cgroup
@@ -50,7 +50,7 @@ static const char *const allowed[] = {
     "lxc.time.offset.monotonic",
 };
 
-bool compute_ct_raw_allowed(const char *key)
+bool atl_lxc_key_is_allowed(const char *key)
 {
     if (strncmp(key, "lxc.cgroup.dir", 14) == 0 || strcmp(key, "lxc.cgroup.relative") == 0 ||
         strcmp(key, "lxc.cgroup.use") == 0)

@@ -1,0 +1,89 @@
+<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+  <name>atoll-100</name>
+  <uuid>a7011000-0000-4000-8000-000000000100</uuid>
+  <memory unit='MiB'>512</memory>
+  <vcpu placement='static'>1</vcpu>
+  <os>
+    <type arch='x86_64' machine='q35'>hvm</type>
+  </os>
+  <features>
+    <acpi/>
+    <apic/>
+  </features>
+  <cpu mode='custom' match='exact' check='none'>
+    <model>kvm64</model>
+    <topology sockets='1' dies='1' cores='1' threads='1'/>
+  </cpu>
+  <clock offset='utc'/>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <emulator>/usr/bin/qemu-system-x86_64</emulator>
+    <controller type='pci' index='0' model='pcie-root'/>
+    <controller type='pci' index='1' model='pcie-root-port'>
+      <address type='pci' bus='0' slot='28' function='0' multifunction='on'/>
+    </controller>
+    <controller type='pci' index='2' model='pcie-root-port'>
+      <address type='pci' bus='0' slot='28' function='1'/>
+    </controller>
+    <controller type='pci' index='3' model='pcie-root-port'>
+      <address type='pci' bus='0' slot='28' function='2'/>
+    </controller>
+    <controller type='pci' index='4' model='pcie-root-port'>
+      <address type='pci' bus='0' slot='28' function='3'/>
+    </controller>
+    <controller type='pci' index='5' model='dmi-to-pci-bridge'>
+      <address type='pci' bus='0' slot='30' function='0'/>
+    </controller>
+    <controller type='pci' index='6' model='pci-bridge'>
+      <address type='pci' bus='5' slot='1' function='0'/>
+    </controller>
+    <controller type='pci' index='7' model='pci-bridge'>
+      <address type='pci' bus='5' slot='2' function='0'/>
+    </controller>
+    <controller type='pci' index='8' model='pci-bridge'>
+      <address type='pci' bus='5' slot='3' function='0'/>
+    </controller>
+    <controller type='pci' index='9' model='pci-bridge'>
+      <address type='pci' bus='5' slot='4' function='0'/>
+    </controller>
+    <graphics type='vnc' socket='/run/atoll/qemu/100/vnc.sock'/>
+    <input type='tablet' bus='usb'/>
+    <controller type='usb' index='0' model='qemu-xhci'>
+      <address type='pci' bus='7' slot='27' function='0'/>
+    </controller>
+    <video>
+      <model type='vga'/>
+    </video>
+    <memballoon model='virtio'>
+      <stats period='2'/>
+      <address type='pci' bus='6' slot='3' function='0'/>
+    </memballoon>
+    <hostdev mode='subsystem' type='pci' managed='yes'>
+      <driver name='vfio'/>
+      <source>
+        <address domain='0x0000' bus='0x01' slot='0x00' function='0x0'/>
+      </source>
+      <rom bar='off'/>
+      <alias name='ua-hostpci0'/>
+      <address type='pci' bus='1' slot='0' function='0' multifunction='on'/>
+    </hostdev>
+    <hostdev mode='subsystem' type='pci' managed='yes'>
+      <driver name='vfio'/>
+      <source>
+        <address domain='0x0000' bus='0x01' slot='0x00' function='0x1'/>
+      </source>
+      <alias name='ua-hostpci0-1'/>
+      <address type='pci' bus='1' slot='0' function='1'/>
+    </hostdev>
+  </devices>
+  <qemu:override>
+    <qemu:device alias='ua-hostpci0'>
+      <qemu:frontend>
+        <qemu:property name='x-pci-vendor-id' type='unsigned' value='4318'/>
+        <qemu:property name='x-vga' type='bool' value='true'/>
+      </qemu:frontend>
+    </qemu:device>
+  </qemu:override>
+</domain>
