@@ -34,8 +34,10 @@ static bool move_guest(struct config_edit *edit, const void *input)
     struct atl_arena *arena = atl_request_arena(edit->request);
     struct config_stranded guest;
     struct atl_error error = {0};
-    if (describe_guest(edit, request->vmid, &guest, &error) != ATL_OK ||
-        config_stranded_move(&guest, request->target, arena, &edit->ops[0], &error) != ATL_OK)
+    if (describe_guest(edit, request->vmid, &guest, &error) != ATL_OK)
+        return config_edit_refuse(edit, &error);
+    guest.node_is_off = request->node_is_off;
+    if (config_stranded_move(&guest, request->target, arena, &edit->ops[0], &error) != ATL_OK)
         return config_edit_refuse(edit, &error);
     edit->op_count = 1;
     config_edit_finish(edit);

@@ -232,8 +232,8 @@ enum atl_code crm_config_set(struct crm_config *config, const char *id, const st
     ProtobufCMessage *message = crm_config_find(config, id);
     const char *list = atl_message_text(table, request, "delete", config->arena);
     if (message == NULL)
-        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s '%s'",
-                        files[config->file].noun, id);
+        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s%s '%s'",
+                        config->file == CRM_RULES ? "ha " : "", files[config->file].noun, id);
     enum atl_code code =
         atl_digest_check(config->digest, atl_message_text(table, request, "digest", config->arena), err);
     if (code != ATL_OK)
@@ -277,8 +277,8 @@ enum atl_code crm_config_remove(struct crm_config *config, const char *id, struc
 {
     size_t at = find_section(config, id);
     if (at == config->count)
-        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s '%s'",
-                        files[config->file].noun, id);
+        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s%s '%s'",
+                        config->file == CRM_RULES ? "ha " : "", files[config->file].noun, id);
     remove_section(config, at);
     return ATL_OK;
 }

@@ -278,6 +278,14 @@ static void reject_request(struct crm_round *round, size_t index, const char *wh
                      atl_arena_format(round->arena, "reject a request (%s)", request->kind), "%s", why);
 }
 
+/* The task that waits for the move reads the reason from the record. */
+static void reject_move(struct crm_round *round, struct crm_guest *guest, const char *why)
+{
+    reject_request(round, (size_t)guest->request, why);
+    guest->record->move_failure = atl_arena_strdup(round->arena, why);
+    guest->changed = true;
+}
+
 static void request_move(struct crm_round *round, struct crm_guest *guest,
                          const Atoll__Ha__V1__Request *request)
 {
@@ -287,26 +295,26 @@ static void request_move(struct crm_round *round, struct crm_guest *guest,
     bool fails = guest->record->has_next_try && !guest->view->running; /* it may start on the target */
     bool rests = guest->state == CRM_STOPPED || fails;
     if (target == CRM_NOWHERE) {
-        reject_request(round, index, "no such node");
+        reject_move(round, guest, "no such node");
         return;
     }
     if ((guest->state == CRM_ERROR && !fails) || guest->state == CRM_IGNORED || guest->state == CRM_FENCE ||
         guest->state == CRM_RECOVERY || guest->state == CRM_FREEZE) {
-        reject_request(
-            round, index,
+        reject_move(
+            round, guest,
             atl_arena_format(round->arena, "the resource is in state '%s'", crm_state_text(guest->state)));
         return;
     }
     if (guest->state != CRM_STARTED && !rests)
         return;                /* wait until the current order has finished */
     if (guest->view->locked) { /* the lock may last for hours, and a move would then surprise the user */
-        reject_request(round, index, "the guest is locked");
+        reject_move(round, guest, "the guest is locked");
         return;
     }
     const char *against = guest->at == target ? "the guest is already on that node"
                                               : crm_placement_against(round, guest, target, &options);
     if (against != NULL) {
-        reject_request(round, index, against);
+        reject_move(round, guest, against);
         return;
     }
     if (crm_why_set_stays(round, guest, target) != NULL)
@@ -316,6 +324,7 @@ static void request_move(struct crm_round *round, struct crm_guest *guest,
     round->request_done[index] = true;
     guest->record->failback_node = NULL;
     guest->record->n_missed = 0;
+    guest->record->move_failure = NULL;
     if (rests || crm_is(request->kind, "relocate"))
         crm_order_move(round, guest, CRM_RELOCATE, target, why);
     if (!rests)

@@ -297,8 +297,9 @@ static void step_request_start(struct crm_round *round, struct crm_guest *guest)
     if (guest->outcome == CRM_DONE) {
         crm_forget_tries(guest);
         guest->record->ran_on = atl_arena_strdup(round->arena, round->node[guest->at].name);
-        crm_set_state(round, guest, CRM_STARTED, "%s: the guest is running",
-                      guest->record->why != NULL ? guest->record->why : "start requested");
+        const char *why = guest->record->why != NULL ? guest->record->why : "start requested";
+        crm_set_state(round, guest, CRM_STARTED, "%s%s", why,
+                      strncmp(why, "move to ", strlen("move to ")) == 0 ? "" : ": the guest is running");
     } else if (guest->record->has_next_try) {
         crm_try_again(round, guest);
     } else if (guest->outcome != CRM_NO_OUTCOME) {

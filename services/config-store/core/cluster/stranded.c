@@ -57,11 +57,19 @@ static bool has_running_task(const struct config_stranded *guest, const char *no
 static enum atl_code check_idle(const struct config_stranded *guest,
                                 const Atoll__Cluster__V1__ResourcesRow *row, struct atl_error *err)
 {
-    if (!is_online(guest, row->node) || text_equals(row->status, "unknown"))
+    /* HA recovers a resource only after it has fenced its node. */
+    if (!is_online(guest, row->node) && (guest->node_is_off || text_equals(row->hastate, "recovery")))
+        return ATL_OK;
+    if (!is_online(guest, row->node))
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            "guest %u may still run on node '%s', which does not answer; if that node is switched "
+            "off, add --node-is-off 1",
+            guest->vmid, row->node);
+    if (text_equals(row->status, "unknown"))
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "guest %u may still run on node '%s', which does not answer; if the node is dead, "
-                        "run 'atoll cluster remove %s --force 1' first",
-                        guest->vmid, row->node, row->node);
+                        "guest %u may still run on node '%s', which is online but does not report its guests",
+                        guest->vmid, row->node);
     if (!text_equals(row->status, "stopped"))
         return atl_fail(err, ATL_E_STATE, NULL, "guest %u runs on node '%s'; migrate it or stop it first",
                         guest->vmid, row->node);

@@ -13,6 +13,7 @@ struct config_stranded {
     const struct config_status *status;
     const char *const *members; /* names of the cluster's nodes, online or not; ends with NULL */
     uint32_t vmid;
+    bool node_is_off; /* the administrator confirms it */
 };
 
 /* Errors: ATL_E_ABSENT, ATL_E_INVALID "target", ATL_E_STATE if the guest may be running. */
