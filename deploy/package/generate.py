@@ -64,6 +64,13 @@ SANDBOX = {
                       "SystemCallErrorNumber=EPERM", "LockPersonality=yes"],
 }
 
+# corosync must be root. It raises its priority and its socket buffers, locks its memory, and gives the shared memory of
+# a connection to the client's user. PrivateDevices keeps /dev/shm.
+COROSYNC_SANDBOX = [*without("RestrictRealtime", "ProtectControlGroups", "SystemCallFilter"),
+                    "SystemCallFilter=@system-service @memlock", "SystemCallErrorNumber=EPERM",
+                    "CapabilityBoundingSet=CAP_SYS_NICE CAP_SYS_RESOURCE CAP_IPC_LOCK CAP_NET_ADMIN CAP_CHOWN CAP_FOWNER "
+                    "CAP_DAC_OVERRIDE", f"ReadWritePaths=/run /dev/shm {STATE}/config-store -/var/lib/corosync"]
+
 
 def capabilities(service):
     """Returns the capability lines of a service that is not root. The sets are the same as without systemd."""
@@ -131,6 +138,8 @@ def daemon_unit(name, what, command, user):
     if user:
         lines += [f"User={user}", f"Group={user}", "CapabilityBoundingSet=", f"ReadWritePaths={STATE}/config-store",
                   *(line for line in HARDENING if not line.startswith(("MemoryDeny", "RestrictAddress")))]
+    else:
+        lines += COROSYNC_SANDBOX
     return "\n".join([*lines, ""])
 
 
