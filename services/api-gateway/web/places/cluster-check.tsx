@@ -69,7 +69,7 @@ function assignPanel() {
 export function GuestCheck() {
     // The check reads every disk's header, so it does not repeat by itself.
     const report = useFreshApi<Report>('GET /cluster/check', {}, 0);
-    const show = ({ guests = 0, problems = 0, findings = [], unchecked = [] }: Report) => (
+    const show = ({ guests = 0, problems = 0, findings = [], unchecked = [], unlisted = [] }: Report) => (
         <>
             <div class="row">
                 <p class="grow">{t('checked', { guests, problems })}</p>
@@ -85,6 +85,11 @@ export function GuestCheck() {
             {findings.map((finding) => (
                 <FindingCard finding={finding} />
             ))}
+            {unlisted.length > 0 && (
+                <Card title={t('unlisted')}>
+                    <Facts facts={unlisted.map(({ node = '', volid }) => [node, volid])} />
+                </Card>
+            )}
         </>
     );
     return (

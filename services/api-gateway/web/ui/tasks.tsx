@@ -9,7 +9,7 @@ import { Table, type Column } from './parts';
 
 /** Returns a name such as "Start · web (100)". */
 export function describeTask({ type, id }: Task): string {
-    const action = type.replace(/^(qm|vz)(?!igrate|dump)/, '');
+    const action = type.endsWith('-cleanup') ? 'cleanup' : type.replace(/^(qm|vz)(?!igrate|dump)/, '');
     const name = t.known(action) === action ? type : t.known(action);
     const guest = id && findGuest(id);
     return id ? `${name} · ${guest ? `${guest.name} (${id})` : id}` : name;

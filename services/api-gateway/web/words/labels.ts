@@ -100,6 +100,8 @@ export const labels: Record<string, [english: string, korean: string]> = {
     hostpci: ['PCI device', 'PCI 장치'],
     hotplug: ['Hotplug', '핫플러그'],
     http_proxy: ['HTTP proxy', 'HTTP 프록시'],
+    'node-is-off': ['The old node is switched off', '이전 노드가 꺼져 있음'],
+    'pci-layout': ['PCI addresses', 'PCI 주소'],
     hugepages: ['Huge pages', '대형 페이지'],
     hwaddr: ['MAC address', 'MAC 주소'],
     id: ['ID', 'ID'],
