@@ -156,7 +156,7 @@ class Migration(unittest.TestCase):
             rows = self.rest(which).get(f"/nodes/n{which}/tasks", source="active")
         except ApiError as error:
             return [str(error)]
-        return [row["upid"] for row in rows if row["type"] in ("qmigrate", "qmreceive")]
+        return [row["upid"] for row in rows if row["type"].startswith(("qmigrate", "qmreceive"))]
 
     # --- actions ---
 
@@ -334,6 +334,60 @@ class Migration(unittest.TestCase):
         self.assertIn("local:160/base-160-disk-0.qcow2/162/", rest.get("/nodes/n2/qemu/162/config")["virtio0"])
         for vmid in (162, 160):
             rest.wait(rest.delete(f"/nodes/n2/qemu/{vmid}"))
+
+    def disk_of(self, which: int, vmid: int, drive: str) -> str:
+        volid = self.rest(which).get(f"/nodes/n{which}/qemu/{vmid}/config")[drive].split(",")[0]
+        return self.rest(which).get(f"/nodes/n{which}/storage/{volid.split(':')[0]}/content/{volid}")["path"]
+
+    def test_6_a_linked_clone_moves_with_its_snapshots(self) -> None:
+        rest = self.rest(1)
+        rest.wait(rest.post("/nodes/n1/qemu", vmid=170, memory=32, virtio0="local:0.0625,format=qcow2"))
+        self.testbed.exec(1, "qemu-io", "-c", "write -P 7 0 32M", self.disk_of(1, 170, "virtio0"))
+        rest.wait(rest.post("/nodes/n1/qemu/170/template"))
+        for vmid in (171, 172):
+            rest.wait(rest.post("/nodes/n1/qemu/170/clone", newid=vmid))
+        for number, name in enumerate(("first", "second"), 1):
+            self.testbed.exec(1, "qemu-io", "-c", f"write -P {number} 1M 1M", self.disk_of(1, 171, "virtio0"))
+            rest.wait(rest.post("/nodes/n1/qemu/171/snapshot", snapname=name))
+        self.testbed.exec(1, "qemu-io", "-c", "write -z 1M 1M", self.disk_of(1, 171, "virtio0"))
+        rest.wait(rest.post("/nodes/n1/qemu/171/migrate", target="n2"), 120)
+        rest.wait(rest.post("/nodes/n1/qemu/172/status/start"), 120)
+        rest.wait(rest.post("/nodes/n1/qemu/172/migrate", target="n2", online=1, **{"with-local-disks": 1}), 120)
+        rest.wait(rest.post("/nodes/n2/qemu/172/status/stop"))
+        rest.wait(rest.delete("/nodes/n1/qemu/170"))
+        self.testbed.exec(2, "qemu-io", "-c", "read -P 7 0 32M", self.disk_of(2, 172, "virtio0"))
+        path = self.disk_of(2, 171, "virtio0")
+        self.assertLess(int(self.testbed.exec(2, "du", "-m", path).stdout.split()[0]), 40, "the snapshots share no data")
+        for name, number in ((None, 0), ("first", 1), ("second", 2)):
+            if name:
+                rest.wait(rest.post(f"/nodes/n2/qemu/171/snapshot/{name}/rollback"))
+            self.testbed.exec(2, "qemu-io", "-c", f"read -P {number} 1M 1M", "-c", "read -P 7 2M 30M", path)
+        for vmid in (171, 172):
+            rest.wait(rest.delete(f"/nodes/n2/qemu/{vmid}"))
+
+    def test_7_a_running_guest_takes_its_tpm_and_its_efi_disk_along(self) -> None:
+        rest = self.rest(1)
+        for vmid, storage in ((180, "local"), (181, "pool")):
+            rest.wait(rest.post("/nodes/n1/qemu", vmid=vmid, memory=128, machine="q35", bios="ovmf", start=1,
+                                efidisk0=f"{storage}:1,efitype=4m", tpmstate0=f"{storage}:1,version=v2.0"), 120)
+
+            def content(which: int, drive: str, guest: int = vmid) -> str:
+                return self.testbed.exec(which, "od", "-An", "-tx1", "-w64", self.disk_of(which, guest, drive)).stdout
+            # The firmware has written a boot entry, and has started the TPM.
+            self.assertTrue(wait_until(120, lambda: "42 00 6f 00 6f 00 74 00" in content(1, "efidisk0").replace("\n", "")))
+            longest = max(content(1, "tpmstate0").splitlines(), key=lambda line: len(set(line.split())))
+            seed = " ".join(longest.split()[24:40])  # a random part of the TPM's secrets
+            for source in (1, 2):
+                rest.wait(rest.post(f"/nodes/n{source}/qemu/{vmid}/migrate", target=f"n{3 - source}", online=1,
+                                    **{"with-local-disks": 1}), 120)
+                self.assertIn(seed, content(3 - source, "tpmstate0").replace("\n", ""))
+                self.assertIn("42 00 6f 00 6f 00 74 00", content(3 - source, "efidisk0").replace("\n", ""))
+                self.assertEqual(self.testbed.exec(source, "pgrep", "-x", "swtpm", "-r", "S", check=False).stdout, "")
+            self.assertEqual(rest.get("/nodes/n2/storage/local/content", vmid=vmid), [])
+            for command in ("stop", "start", "stop"):
+                rest.wait(rest.post(f"/nodes/n1/qemu/{vmid}/status/{command}"), 120)
+            self.assertIn(seed, content(1, "tpmstate0").replace("\n", ""))
+            rest.wait(rest.delete(f"/nodes/n1/qemu/{vmid}"))
 
     def test_7_a_running_guest_with_a_local_disk(self):
         self.local_vm(running=True)

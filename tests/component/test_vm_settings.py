@@ -52,8 +52,42 @@ class Settings(unittest.TestCase):
         self.assertNotIn("I/O throttling", self.monitor(900, "info block"))
         self.assertNotIn("Tablet", self.monitor(900, "info usb"))
         self.task("qemu/900/config", delete="scsi1")
+        self.assertNotIn('id "scsi1"', self.monitor(900, "info pci"))
+        self.task("qemu/900/config", scsi2="local:0.01")
+        self.task("qemu/900/config", scsi1="local:0.01,iothread=1")  # its controller has only filled the gap so far
+        self.assertRegex(self.monitor(900, "qom-get /machine/peripheral/scsi1 iothread"), r"iothread\d")
         rows = self.rest.get(self.env.path("qemu/900/pending"))
         self.assertEqual([row for row in rows if "pending" in row or "delete" in row], [])
+
+    def address(self, vmid: int, device: str) -> tuple[int, ...]:
+        """Returns the bus and the slot, which the firmware has numbered."""
+        def found() -> re.Match[str] | None:
+            return re.search(rf'Bus +(\d+), device +(\d+)(?:(?!Bus).)*id "ua-{device}"', self.monitor(vmid, "info pci"), re.S)
+        return tuple(map(int, wait_for_api(device, 60, found).groups()))
+
+    def test_devices_keep_their_addresses(self) -> None:
+        for machine, bus in (("pc", 0), ("q35", 6)):
+            vmid, _ = self.create(machine=machine, net0="virtio", virtio0="local:0.01", start=1)
+            self.task("qemu", vmid, "config", net1="virtio")
+            self.assertEqual(self.address(vmid, "net1"), (bus, 0x13))
+            self.task("qemu", vmid, "status/stop")
+            self.task("qemu", vmid, "config", delete="net0")
+            self.task("qemu", vmid, "status/start")
+            self.assertEqual([self.address(vmid, name) for name in ("net1", "virtio0")], [(bus, 0x13), (bus, 0x0a)])
+
+    def test_a_long_preallocation_can_be_stopped(self) -> None:
+        self.rest.put("/storage/local", preallocation="full")
+        self.addCleanup(self.rest.put, "/storage/local", delete="preallocation")
+        vmid, _ = self.create(scsi0="local:0.3,format=qcow2", scsi1="local:0.3,format=raw")
+        for row in self.rest.get(self.env.path("storage/local/content"), vmid=vmid):
+            self.assertEqual(row["size"] >> 20, 307)
+            self.assertGreaterEqual(row["used"], row["size"])
+        upid = self.rest.post(self.env.path("qemu", vmid, "config"), scsi2="local:20")
+        folder = f"{self.rest.get('/storage/local')['path']}/images/{vmid}"
+        wait_for_api("the preallocation", 60, lambda: ".atoll-" in self.env.run("ls", "-A", folder).stdout)
+        self.rest.delete(self.env.path("tasks", upid))
+        self.assertRaisesRegex(TaskError, "stopped", self.rest.wait, upid)
+        self.assertEqual(len(self.env.run("ls", "-A", folder).stdout.split()), 2)
 
     def test_what_this_qemu_lacks_is_named_with_its_remedy(self) -> None:
         for name, value in (("machine", "pc-q35-99.0+pve1"), ("cpu", "NextYear")):
@@ -94,6 +128,19 @@ class Settings(unittest.TestCase):
         self.assertEqual([self.config(vmid)[key] for key in ("cpulimit", "description", "digest")], ["1.5", "notes", digest])
         self.task("qemu", vmid, "config", ide2="none,media=cdrom")
         self.assertEqual(self.config(vmid)["boot"], "order=net0;ide2")
+        upid = self.rest.delete(self.env.path("qemu", vmid, "snapshot/nope"))
+        self.assertRaisesRegex(TaskError, "snapshot 'nope' does not exist", self.rest.wait, upid)
+        vmid, _ = self.create()
+        self.assertEqual(self.config(vmid)["boot"], " ")
+        self.task("qemu", vmid, "config", boot=" ")
+
+    def test_every_list_shows_the_result_of_a_power_task(self) -> None:
+        vmid, _ = self.create()
+        for command, status in (("start", "running"), ("stop", "stopped")) * 3:
+            upid = self.rest.post(self.env.path("qemu", vmid, "status", command))
+            wait_for_api(command, 60, lambda u=upid: self.rest.get(self.env.path("tasks", u, "status")).get("exitstatus"), 0.001)
+            self.assertEqual([row["status"] for row in self.rest.get("/cluster/resources", type="vm") if row["vmid"] == vmid],
+                             [status])
 
     def test_the_flag_template_makes_base_volumes(self) -> None:
         self.task("qemu", vmid=910, scsi0="local:0.01,format=qcow2", template=1)

@@ -55,6 +55,7 @@ LONG = {
     "component.consoles": LongTest(70, (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c")),
     "component.containers": LongTest(40, CT),
     "component.ct_backup": LongTest(130, (COMPUTE + "backup/", *CT, "common/backup/", BACKUP + "mover/")),
+    "component.vm_debian": LongTest(420, VM),
     "component.ct_debian": LongTest(150, CT),
     "component.ct_lifecycle": LongTest(80, (*CT, STORAGE)),
     "component.cut_uploads": LongTest(10, (GATEWAY + "upload.c", STORAGE)),
