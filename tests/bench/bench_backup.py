@@ -121,11 +121,11 @@ def run_backups(env: NodeEnv, image: Path, label: str, node_cores: list[int], st
             output.unlink()
     report_times(f"{label}: raw pass", raws)
     report_times(f"{label}: first backup", backups)
-    report_ratio(f"{label}: first backup / raw pass", backups, raws, 1.25)
+    report_ratio(f"{label}: first backup / raw pass", backups, raws, None if writes else 1.25)
     if writes:
         report_times(f"{label}: raw pass that writes its output", writes)
         report_ratio(f"{label}: that pass / raw pass", writes, raws)
-        report_ratio(f"{label}: first backup / that pass", backups, writes)
+        report_ratio(f"{label}: first backup / that pass", backups, writes, 1.25)
     return statistics.median(backups)
 
 

@@ -1,6 +1,6 @@
 /*
  * Compares a bus call with a raw ROUTER/DEALER round trip between two processes, over ipc and over TCP with
- * CURVE. Budget: 1.5 times the raw round trip.
+ * CURVE. Budget: 1.2 times the raw round trip.
  *
  * usage: bench_bus [ROUNDS]     The program starts itself again as the server.
  */
@@ -334,7 +334,7 @@ static bool measure(const char *name, const struct bus_location *bus_location, s
     struct result of_raw = percentiles(raw_samples, rounds);
     struct result of_bus = percentiles(bus_samples, rounds);
     (void)printf("%s raw_p50_us=%.1f raw_p99_us=%.1f bus_p50_us=%.1f bus_p99_us=%.1f ratio_p50=%.2f "
-                 "budget=1.50 calls_per_s=%.0f\n",
+                 "budget=1.20 calls_per_s=%.0f\n",
                  name, of_raw.p50, of_raw.p99, of_bus.p50, of_bus.p99, of_bus.p50 / of_raw.p50,
                  bus_rate(&client, bytes, rounds));
     kill_child(raw_pid);
@@ -345,7 +345,7 @@ static bool measure(const char *name, const struct bus_location *bus_location, s
     (void)zmq_ctx_term(context);
     free(raw_samples);
     free(bus_samples);
-    return of_bus.p50 <= 1.5 * of_raw.p50;
+    return of_bus.p50 <= 1.2 * of_raw.p50;
 }
 
 int main(int argc, char **argv)

@@ -25,7 +25,7 @@ from support.rest import Rest
 import lxd
 from measure import Client, block_sigterm, exit_on_sigterm, missed, report
 
-BUDGET = 1.5
+BUDGET = 1.4
 LXD_BUDGET = 0.25
 BLOCK = 5
 

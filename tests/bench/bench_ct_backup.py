@@ -21,6 +21,7 @@ from support.paths import TOP
 from measure import block_sigterm, exit_on_sigterm, missed, report
 
 UNCHANGED_BUDGET_S = 2
+ARCHIVE_BUDGET = 1.5
 
 
 def run_command(node: CtNode, *words: str) -> tuple[float, str]:
@@ -40,7 +41,9 @@ def time_script(node: CtNode, script: str) -> float:
 def measure_archives(node: CtNode, root: Path) -> None:
     seconds, _ = run_command(node, "backup", "create", "101", "--storage", "local", "--compress", "zstd")
     report("backup of a running container to .tar.zst", seconds, "s")
-    report("tar | zstd", time_script(node, f"tar -C {root} -c . | zstd -q > own.tar.zst; sync own.tar.zst"), "s")
+    peer = time_script(node, f"tar -C {root} -c . | zstd -q > own.tar.zst; sync own.tar.zst")
+    report("tar | zstd", peer, "s")
+    report("backup / tar and zstd", seconds / peer, "x", ARCHIVE_BUDGET)
     (archive,) = Path(node.top, "local/dump").glob("*.tar.zst")
     seconds, _ = run_command(node, "ct", "create", "102", "--restore", "1", "--ostemplate", "local:backup/" + archive.name)
     report("restore", seconds, "s")

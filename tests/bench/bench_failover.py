@@ -113,7 +113,7 @@ NAMES = {"detected": "another node detects the failure", "fenced": "the lock is 
          "ordered": "the new node decides to start it", "started": "its process runs on the new node", "replied": "it replies"}
 
 
-def report_runs(runs, who="failover", budget_s=10, names=None):
+def report_runs(runs, who="failover", budget_s=7.5, names=None):
     for key, name in (names or NAMES).items():
         values = sorted(run[key] for run in runs if run[key] is not None)
         if not values:

@@ -13,7 +13,7 @@
 #include "pure/arena.h"
 #include "services/ha-crm/core/crm.h"
 
-enum { NODES = 64, LARGE = 10000, ROUNDS = 15, RULES = 200, BUDGET_MS = 100, GUESTS_MAX = 20000 };
+enum { NODES = 64, LARGE = 10000, ROUNDS = 15, RULES = 200, BUDGET_MS = 15, GUESTS_MAX = 20000 };
 
 struct bench {
     struct atl_arena arena; /* of the view */

@@ -5,8 +5,7 @@ GET /cluster/resources with 1,000 and 10,000 guests, and a static file of the we
 usage: bench_http.py [BUILD_FOLDER]     a release build with atoll-api-gateway and gateway_fake_backend (build/release)
 
 All over HTTP/2 and TLS with one certificate, driven by h2load, in turns in one run; the medians and their ratios are
-printed. Budgets: at least half of nginx for /version and for the static file with several streams at once;
-5 ms and 50 ms for the lists. Exit code 1 when one is not held.
+printed. Exit code 1 when a budget is not held.
 """
 import os
 import re
@@ -24,12 +23,12 @@ from support.wait import wait_for
 from measure import block_sigterm, exit_on_sigterm
 
 ROUNDS = 5
-BUDGET = 0.5
 SHAPES = [("8 connections, 16 streams each", 8, 16, 60000), ("4 connections, 100 streams each", 4, 100, 60000),
           ("32 connections, 1 stream each", 32, 1, 20000), ("1 connection, 1 stream", 1, 1, 5000)]
-LISTS = [("/cluster/resources, 1,000 guests", "/cluster/resources?type=node", "thousand", 200, 5),
-         ("/cluster/resources, 10,000 guests", "/cluster/resources?type=vm", "ten-thousand", 30, 50)]
+LISTS = [("/cluster/resources, 1,000 guests", "/cluster/resources?type=node", "thousand", 200, 3),
+         ("/cluster/resources, 10,000 guests", "/cluster/resources?type=vm", "ten-thousand", 30, 30)]
 STATIC, STATIC_BYTES = "static file of 35 kB", os.urandom(35000)  # the size of the first page, compressed
+BUDGETS = {f"/version, {SHAPES[0][0]}": 1, f"/version, {SHAPES[-1][0]}": 0.6, STATIC: 0.5}  # shares of nginx
 NGINX = """worker_processes 1; daemon off; master_process off; pid {dir}/nginx.pid; error_log {dir}/nginx.log;
 events {{ worker_connections 1024; }}
 http {{ access_log off; keepalive_requests 1000000000; open_file_cache max=100; default_type application/json;
@@ -148,11 +147,11 @@ def main():
 def check_budgets(rows):
     held = True
     print()
-    for text in (f"/version, {SHAPES[0][0]}", STATIC):
+    for text, budget in BUDGETS.items():
         if "nginx" in rows[text]:
-            good = rows[text]["atoll"] >= BUDGET * rows[text]["nginx"]
+            good = rows[text]["atoll"] >= budget * rows[text]["nginx"]
             held = held and good
-            print(f"budget {BUDGET} of nginx ({text}): {'held' if good else 'NOT held'}")
+            print(f"budget {budget} of nginx ({text}): {'held' if good else 'NOT held'}")
         else:
             print("nginx is not installed (package nginx-light): its budget was not checked")
     for text, _, _, _, limit_ms in LISTS:

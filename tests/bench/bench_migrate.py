@@ -22,7 +22,8 @@ from measure import Client, block_sigterm, exit_on_sigterm, missed, report
 
 ROUNDS = int(sys.argv[2]) if len(sys.argv) > 2 else 5
 
-BUDGET = 1.15
+BUDGET = 1
+DOWNTIME_BUDGET_MS = 10
 VM, OTHER = 500, 501
 
 
@@ -111,7 +112,7 @@ def main():
         report(f"libvirt alone, {name}", median([row[i] for row in theirs]), "ms")
     report("migration, time against libvirt alone", median([a[0] / b[0] for a, b in zip(ours, theirs)]), "x", BUDGET)
     report("migration, extra downtime compared with libvirt alone",
-           median([a[1] - b[1] for a, b in zip(ours, theirs)]), "ms")
+           median([a[1] - b[1] for a, b in zip(ours, theirs)]), "ms", DOWNTIME_BUDGET_MS)
     return 1 if missed else 0
 
 

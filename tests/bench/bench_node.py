@@ -22,7 +22,9 @@ from measure import Client, block_sigterm, cpu_seconds, exit_on_sigterm, missed,
 
 MEMORY_BUDGET_MIB = 64  # for all eight services
 SERVICES_IN_ALL = 8
-LISTS = [(1000, 5), (10000, 50)]
+LISTS = [(1000, 3), (10000, 30)]
+IDLE_BUDGET_PERCENT = 2
+CRM_BUDGET_MIB = 16  # without resources
 VM_BUDGET = 1.1
 ROUNDS = 15
 WARM_ROUNDS = 2
@@ -121,7 +123,7 @@ def idle(env, guests):
     time.sleep(IDLE_S)
     for service in ("compute-agent", "config-store"):
         used = (cpu_seconds(env.pid(service)) - before[service]) / IDLE_S * 100
-        report(f"idle with {guests} guests, {service}, of one processor", used, "%")
+        report(f"idle with {guests} guests, {service}, of one processor", used, "%", IDLE_BUDGET_PERCENT)
 
 
 def many(guests, budget_ms):
@@ -137,9 +139,10 @@ def many(guests, budget_ms):
         report(f"{guests} guests written and shown as running", time.monotonic() - begin, "s")
         report(f"GET /cluster/resources, {guests} guests", list_time(env, "/cluster/resources", guests), "ms", budget_ms)
         report(f"GET /nodes/NODE/qemu, {half} of them", list_time(env, env.path("qemu"), half), "ms")
-        report(f"GET /nodes/NODE/lxc, {half} of them", list_time(env, env.path("lxc"), half), "ms")
+        report(f"GET /nodes/NODE/lxc, {half} of them", list_time(env, env.path("lxc"), half), "ms", budget_ms / 2)
         idle(env, guests)
         memory(env, f"with {guests} guests")
+        report(f"ha-crm with {guests} guests (PSS)", pss_mib(env.pid("ha-crm")), "MiB", CRM_BUDGET_MIB)
     finally:
         stop(env)
 

@@ -158,7 +158,7 @@ def main():
               "it waits for sbd's", flush=True)
         plain, switched, machine = run_ours(shared)
         report_runs(plain, "Atoll")
-        report_runs(switched, "Atoll, switch")
+        report_runs(switched, "Atoll, switch", 4)
         for name, timings, delay_s, runs in PEERS:
             theirs = run_theirs(shared, machine, timings, delay_s, runs)
             report_runs(theirs, name, None, NAMES)

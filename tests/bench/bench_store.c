@@ -249,7 +249,7 @@ static struct list_times bench_list(const struct atl_call_options *options, doub
 
 static bool print_list(const char *name, struct list_times times)
 {
-    bench_print_budget(name, times.list_ms, "ms", 50);
+    bench_print_budget(name, times.list_ms, "ms", 30);
     bench_print("  JSON", (double)times.bytes / 1024, "KiB");
     return bench_within("  against json-c, which parses and writes the answer", times.ratio, "x", 0.6);
 }
