@@ -60,6 +60,8 @@ void atl_bus_parts_close(zmq_msg_t parts[3]);
 atl_bus_header *atl_bus_header_read(const void *bytes, size_t size, struct atl_arena *arena);
 void atl_bus_header_pack(const atl_bus_header *header, zmq_msg_t *ret_frame);
 void atl_bus_message_pack(const ProtobufCMessage *message, zmq_msg_t *ret_frame);
+/* For a caller that knows the packed size, which costs as much as the packing. */
+void atl_bus_message_pack_sized(const ProtobufCMessage *message, size_t size, zmq_msg_t *ret_frame);
 /*
  * Sends header and payload without taking ownership. identity may be NULL. Returns false if the queue is full
  * or the peer is not connected.

@@ -129,7 +129,8 @@ void atl_request_reply(struct atl_request *request, const ProtobufCMessage *outp
 {
     atl_assert(request->state != ATL_BUS_WAITING);
     atl_assert(output->descriptor == request->method->rpc->output->descriptor);
-    if (protobuf_c_message_get_packed_size(output) > ATL_BUS_MESSAGE_MAX) {
+    const size_t size = protobuf_c_message_get_packed_size(output);
+    if (size > ATL_BUS_MESSAGE_MAX) {
         struct atl_error error;
         (void)atl_fail(&error, ATL_E_LIMIT, NULL, "the answer is larger than %d bytes", ATL_BUS_MESSAGE_MAX);
         atl_request_fail(request, &error, NULL);
@@ -143,7 +144,7 @@ void atl_request_reply(struct atl_request *request, const ProtobufCMessage *outp
     set_warnings(request, &reply);
     set_revision(request->port->bus, &reply, &revision);
     atl_bus_header_pack(&reply, &header);
-    atl_bus_message_pack(output, &payload);
+    atl_bus_message_pack_sized(output, size, &payload);
     send_reply(request, ATL_OK, &header, &payload);
 }
 

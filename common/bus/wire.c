@@ -48,7 +48,11 @@ atl_bus_header *atl_bus_header_read(const void *bytes, size_t size, struct atl_a
 
 void atl_bus_message_pack(const ProtobufCMessage *message, zmq_msg_t *ret_frame)
 {
-    size_t size = protobuf_c_message_get_packed_size(message);
+    atl_bus_message_pack_sized(message, protobuf_c_message_get_packed_size(message), ret_frame);
+}
+
+void atl_bus_message_pack_sized(const ProtobufCMessage *message, size_t size, zmq_msg_t *ret_frame)
+{
     int rc = zmq_msg_init_size(ret_frame, size);
     atl_assert(rc == 0); /* fails only when out of memory */
     size_t packed = protobuf_c_message_pack(message, zmq_msg_data(ret_frame));

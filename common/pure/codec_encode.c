@@ -270,6 +270,8 @@ static void encode_members(const struct atl_message *table, const ProtobufCMessa
     }
     for (uint32_t i = 0; i < table->count; i++) {
         const struct atl_field *field = &table->fields[i];
+        if (!atl_codec_is_list(field) && atl_codec_count(message, field) == 0) /* most fields of a row */
+            continue;
         if (is_shown_when_empty(table, message, field)) {
             open_member(out, start, field->name, strlen(field->name));
             encode_field_value(message, field, out);

@@ -93,6 +93,7 @@ static void round_begin(struct crm *crm)
     struct crm_send_op *send_op = &crm->send_op;
     if (send_op->busy || !atl_tree_cache_ready(crm->tree_cache) || is_cache_behind(crm))
         return;
+    crm_poll_load(crm);
     atl_arena_reset(&send_op->arena);
     Atoll__Ha__V1__ManagerView *view = crm_view(crm, &send_op->arena);
     Atoll__Ha__V1__ManagerPlan *plan = crm_round(view, &send_op->arena);

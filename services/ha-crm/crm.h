@@ -97,6 +97,9 @@ uint64_t crm_change_time_age(const struct crm *crm, const char *path);
 /* --- poll.c: members and load from the local config-store --- */
 void crm_poll(struct crm *crm);
 void crm_poll_done(struct crm *crm);
+void crm_poll_load(struct crm *crm);
+/* False while there are no resources and no balancing. The manager then ignores the guests. */
+bool crm_has_work(const struct crm *crm);
 /* Calls `answer` with recent load figures. Only the manager polls them, so other nodes fetch them first. */
 void crm_with_load(struct crm *crm, struct atl_request *request, const ProtobufCMessage *input,
                    atl_handler_fn *answer);

@@ -61,8 +61,11 @@ static struct atl_call *request_load(struct crm *crm, atl_reply_fn *fn, void *us
 static void on_load(const struct atl_reply *reply, void *user)
 {
     struct crm *crm = user;
+    const bool is_first = crm->load.rows == NULL;
     crm->load.call = NULL;
     store_load(&crm->load, reply);
+    if (is_first && crm->load.rows != NULL)
+        crm_wake(crm);
 }
 
 void crm_poll(struct crm *crm)
@@ -72,8 +75,18 @@ void crm_poll(struct crm *crm)
     if (crm->members.call == NULL)
         crm->members.call = atl_bus_call(crm->bus, atl_contract_rpc("atoll.cluster.v1.Cluster.GetStatus"),
                                          &status.base, &options, on_members, crm);
+    crm_poll_load(crm);
+}
+
+void crm_poll_load(struct crm *crm)
+{
     bool manager = strcmp(crm->state, "master") == 0;
     atl_ns now = atl_clock_boot();
+    if (!crm_has_work(crm)) {
+        atl_arena_done(&crm->load.arena);
+        crm->load.rows = NULL;
+        return;
+    }
     if (!manager || crm->load.call != NULL ||
         (crm->load.rows != NULL && now - crm->load.requested_at < LOAD_MS * ATL_MS))
         return;

@@ -445,12 +445,38 @@ static void build_view(struct view_op *view_op)
     add_nodes(view_op);
 }
 
+static void note_file(const char *path, const struct atl_file *file, void *user)
+{
+    (void)path;
+    (void)file;
+    *(bool *)user = true;
+}
+
+static bool has_orders(const struct crm *crm)
+{
+    bool found = false;
+    atl_tree_cache_each(crm->tree_cache, ATL_HA_REQUEST, note_file, &found);
+    if (!found)
+        atl_tree_cache_each(crm->tree_cache, ATL_HA_RESOURCE_RECORD, note_file, &found);
+    return found;
+}
+
+bool crm_has_work(const struct crm *crm)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_file *resources = atl_tree_cache_get(crm->tree_cache, ATL_HA_RESOURCES_CFG);
+    const char *rebalance = crm_settings(crm, &arena)->rebalance;
+    return (resources != NULL && resources->size > 0) || (rebalance != NULL && strcmp(rebalance, "off") != 0);
+}
+
 Atoll__Ha__V1__ManagerView *crm_view(struct crm *crm, struct atl_arena *arena)
 {
     struct view_op view_op = {.crm = crm, .arena = arena};
     build_view(&view_op);
     const Atoll__Ha__V1__Manager *manager = view_op.view->manager;
-    if (manager != NULL && manager->incarnation == crm->incarnation)
+    /* The first resource waits for the load, which says whether its guest runs. */
+    if (manager != NULL && manager->incarnation == crm->incarnation &&
+        ((crm->load.rows != NULL && crm_has_work(crm)) || has_orders(crm)))
         fill_guests(&view_op);
     return view_op.view;
 }

@@ -68,9 +68,10 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
         return atl_fail(err, ATL_E_DEADLINE, NULL, "%s took too long and was stopped", program);
     if (end->exit_status == 0 || end->exit_status == op->run->good_status)
         return ATL_OK;
-    if (end->exit_status == NOT_FOUND) /* from setpriv */
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
     const char *message = last_error_line(op->output);
+    if (end->exit_status == NOT_FOUND && message != NULL &&
+        strstr(message, "failed to execute") != NULL) /* setpriv */
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
     if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);
     if (end->signal != 0)

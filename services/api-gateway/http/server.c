@@ -212,6 +212,9 @@ static atl_ns or_default(atl_ns value, atl_ns fallback)
 struct gateway_http *gateway_http_new(const struct gateway_http_options *options)
 {
     struct gateway_http *http = atl_new0(struct gateway_http);
+    /* Fresh pages cost a quarter of a long list's time. So freed memory stays until trim_memory(). */
+    (void)mallopt(M_MMAP_THRESHOLD, TRIM_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 4 * TRIM_BYTES);
     http->options = *options;
     http->loop = options->loop;
     atl_random_bytes_or_abort(&http->seed, sizeof http->seed);

@@ -218,15 +218,21 @@ const char *compute_ct_state_text(const struct compute_ct_module *module, uint32
 /* --- usage --- */
 
 void compute_ct_sample_usage(struct compute_ct_module *module, struct compute_ct_guest *guest, uint64_t nets,
-                             struct compute_ct_usage *ret_use)
+                             atl_ns age_max, struct compute_ct_usage *ret_use)
 {
     uint32_t indexes[COMPUTE_CT_NETS];
     size_t count = 0;
+    const atl_ns now = atl_loop_now(module->compute->loop);
+    if (guest->read_at != 0 && now - guest->read_at < age_max) {
+        *ret_use = guest->use;
+        return;
+    }
     for (uint32_t i = 0; i < COMPUTE_CT_NETS; i++)
         if ((nets >> i & 1) != 0)
             indexes[count++] = i;
     module->driver->use(&module->host, guest->vmid, &guest->run, indexes, count, ret_use);
-    atl_ns now = atl_clock_monotonic();
+    guest->use = *ret_use;
+    guest->read_at = now;
     if (guest->sampled_at == 0) {
         guest->cpu_ns = ret_use->cpu_ns;
         guest->sampled_at = now;
@@ -302,6 +308,9 @@ double compute_ct_cpu_count(const struct compute_ct_module *module, const struct
     return info->cpus > 0 ? info->cpus : module->host.cpus;
 }
 
+/* The pushes after a change need not read the counters of all containers again. */
+#define PUSHED_AGE_MAX (2 * ATL_SECOND)
+
 static Atoll__Store__V1__Stalls *stalls_of(const struct compute_ct_usage *use, struct atl_arena *arena)
 {
     Atoll__Store__V1__Stalls *stalls = pb_store_stalls_new(arena);
@@ -330,7 +339,7 @@ static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *mod
     if (guest == NULL)
         return row;
     struct compute_ct_usage use;
-    compute_ct_sample_usage(module, guest, info->nets, &use);
+    compute_ct_sample_usage(module, guest, info->nets, PUSHED_AGE_MAX, &use);
     if (use.frozen)
         pb_store_guest_status_set_qmpstatus(row, "paused");
     pb_store_guest_status_set_cpu(row, cores > 0 ? guest->cpu_cores / cores : 0);
@@ -466,8 +475,10 @@ void compute_ct_note_task_end(struct compute_ct_module *module, const struct atl
     if (guest != NULL) /* the agent may learn of the task's end before the monitor's exit */
         guest->stopped_by_task = stops_container(info->parts.type);
     guest = compute_ct_refresh_guest(module, vmid);
-    if (guest != NULL)
-        guest->stopped_by_task = false;
+    if (guest == NULL)
+        return;
+    guest->stopped_by_task = false;
+    guest->read_at = 0;
 }
 
 static void module_task_changed(void *self, const struct atl_task_info *info)

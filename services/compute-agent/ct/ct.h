@@ -18,7 +18,9 @@ struct compute_ct_guest {
     struct atl_watch *watch;
     struct compute_ct_module *module;
     bool stopped_by_task; /* a task has run the hook script */
-    uint64_t cpu_ns;      /* at the last sample */
+    struct compute_ct_usage use;
+    atl_ns read_at;  /* of `use`; 0: it is outdated */
+    uint64_t cpu_ns; /* at the last sample */
     atl_ns sampled_at;
     double cpu_cores; /* used between the last two samples, in cores */
 };
@@ -48,7 +50,7 @@ struct compute_ct_guest *compute_ct_find_guest(const struct compute_ct_module *m
 
 /* Reads the usage of a running container and updates its CPU sample. nets: see compute_guest_info. */
 void compute_ct_sample_usage(struct compute_ct_module *module, struct compute_ct_guest *guest, uint64_t nets,
-                             struct compute_ct_usage *ret_use);
+                             atl_ns age_max, struct compute_ct_usage *ret_use);
 
 /* Parses the container's cached file into the arena. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code compute_ct_load_doc(const struct compute_ct_module *module, uint32_t vmid,

@@ -8,6 +8,8 @@
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 
+/* A list takes the counters that the last status push has read. */
+static const atl_ns listed_age_max = 10 * ATL_SECOND;
 static const char *const audit[] = {"VM.Audit", NULL};
 
 static void fail_request(struct atl_request *request, const struct atl_error *error)
@@ -29,15 +31,16 @@ static bool read_doc(struct compute_ct_module *module, struct atl_request *reque
 
 /* Builds the status answer. A list row is a subset of it. */
 static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *module,
-                                                    const struct compute_guest_info *info,
+                                                    const struct compute_guest_info *info, bool is_listed,
                                                     struct atl_arena *arena)
 {
     Atoll__Lxc__V1__GetStatusReply *row = pb_lxc_get_status_reply_new(arena);
     row->has_cpus = row->has_maxmem = row->has_maxswap = row->has_maxdisk = true;
     pb_lxc_get_status_reply_set_vmid(row, info->vmid);
     row->type = atl_arena_strdup(arena, "lxc");
-    struct compute_ct_guest *guest =
-        compute_ct_refresh_guest(module, info->vmid); /* before the status: it may have just started */
+    struct compute_ct_guest *guest = is_listed ? compute_ct_find_guest(module, info->vmid) : NULL;
+    if (guest == NULL) /* it may have just started */
+        guest = compute_ct_refresh_guest(module, info->vmid);
     row->status = atl_arena_strdup(arena, compute_ct_state_text(module, info->vmid));
     row->name = info->name != NULL ? atl_arena_strdup(arena, info->name)
                                    : atl_arena_format(arena, "CT%" PRIu32, info->vmid);
@@ -53,7 +56,7 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
     if (guest == NULL)
         return row;
     struct compute_ct_usage use;
-    compute_ct_sample_usage(module, guest, info->nets, &use);
+    compute_ct_sample_usage(module, guest, info->nets, is_listed ? listed_age_max : 0, &use);
     if (use.frozen)
         pb_lxc_get_status_reply_set_qmpstatus(row, "paused");
     row->has_init_pid = guest->run.init > 0;
@@ -90,7 +93,7 @@ void compute_ct_rpc_get_status(struct atl_request *request, const ProtobufCMessa
         return;
     const struct compute_guest_info *info = compute_guest_info_find(module->infos, in->vmid);
     atl_assert(info != NULL); /* the file was just parsed */
-    Atoll__Lxc__V1__GetStatusReply *reply = build_status(module, info, atl_request_arena(request));
+    Atoll__Lxc__V1__GetStatusReply *reply = build_status(module, info, false, atl_request_arena(request));
     reply->ha =
         atl_arena_strdup(atl_request_arena(request), compute_ha_json(module->compute, &compute_ct_kind,
                                                                      in->vmid, atl_request_arena(request)));
@@ -165,7 +168,7 @@ void compute_ct_rpc_list(struct atl_request *request, const ProtobufCMessage *in
     for (size_t i = 0; i < count; i++) {
         const struct compute_guest_info *info = compute_guest_info_at(module->infos, i);
         if (may_see(principal->user != NULL ? &subject : NULL, info->vmid)) /* a service sees all guests */
-            reply.entry[reply.n_entry++] = build_summary(build_status(module, info, arena), arena);
+            reply.entry[reply.n_entry++] = build_summary(build_status(module, info, true, arena), arena);
     }
     atl_request_reply(request, &reply.base);
 }

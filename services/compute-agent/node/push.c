@@ -8,9 +8,10 @@
 #include "io/log.h"
 #include "pure/fnv.h"
 
-enum { TASKS_MAX = 64, UPTIME_STEP_S = 30 };
+enum { TASKS_MAX = 64, UPTIME_STEP_S = 30, REST_PER_WORK = 300 };
 
 static const atl_ns push_period = 3 * ATL_SECOND;
+static const atl_ns rest_max = 8 * ATL_SECOND;
 static const atl_ns wait_max = 500 * ATL_MS;
 static const atl_ns push_soon = 50 * ATL_MS;
 
@@ -45,6 +46,7 @@ struct compute_push {
     uint64_t epoch;
     uint64_t sequence;
     bool want_full;
+    atl_ns rest_until;       /* no periodic push before */
     bool missed;             /* a push was due while the last one had no answer yet */
     struct sent_guest *sent; /* sorted by vmid */
     size_t sent_count;
@@ -250,12 +252,23 @@ static void push_now(void *user)
     request.sequence = ++push->sequence;
     request.has_full = push->want_full;
     request.full = push->want_full;
+    const atl_ns began = atl_clock_monotonic();
     collect_tasks(push, &arena, &request);
     add_changed_guests(push, &arena, &request);
+    const atl_ns rest = (atl_clock_monotonic() - began) * REST_PER_WORK;
+    push->rest_until = began + (rest < rest_max ? rest : rest_max);
     push->want_full = false;
     push->call =
         atl_bus_call(push->compute->bus, &atl_rpc_store_v1_Status_Push, &request.base,
                      &(const struct atl_call_options){.deadline = 5 * ATL_SECOND}, on_push_reply, push);
+}
+
+/* With thousands of guests, the counters come less often. A change of state still comes at once. */
+static void on_period(void *user)
+{
+    struct compute_push *push = user;
+    if (push->want_full || atl_clock_monotonic() >= push->rest_until)
+        push_now(push);
 }
 
 static void push_soon_fired(void *user)
@@ -281,7 +294,7 @@ struct compute_push *compute_push_open(struct compute_agent *compute)
     push->epoch =
         (uint64_t)atl_clock_wall_seconds() * 1000 + (uint64_t)(atl_clock_monotonic() / ATL_MS % 1000);
     push->want_full = true;
-    push->timer = atl_loop_timer(compute->loop, push_period, push_period, push_now, push);
+    push->timer = atl_loop_timer(compute->loop, push_period, push_period, on_period, push);
     ATL_FREE_AT_EXIT char *prefix = atl_format("nodes/%s/", compute->options.node);
     atl_tree_cache_on_change(compute->tree_cache, prefix, on_node_file, compute);
     return push;
