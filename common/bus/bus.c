@@ -6,6 +6,15 @@
 #include "bus/internal.h"
 #include "io/random.h"
 
+#ifdef ATL_THREAD_SANITIZER
+/* Debian's libzmq is not built for ThreadSanitizer. Only libzmq's threads call libsodium. */
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void)
+{
+    return "race:libzmq.so\ncalled_from_lib:libzmq.so.5\nrace:libsodium.so\n";
+}
+#endif
+
 static uint64_t wall_ns(void)
 {
     struct timespec time;

@@ -94,13 +94,12 @@ static void a_caller_that_does_not_read_does_not_block_others(void **state)
         atl_loop_step(f->loop, 0);
     }
     (void)zmq_msg_close(&payload);
-    atl_ns before = atl_clock_monotonic();
     (void)call(f, f->friend, TEST_ECHO, NULL); /* the same caller, another connection */
     run_until(f, &f->answers, 1);
+    assert_int_not_equal(f->code, ATL_E_DEADLINE);
     (void)call(f, f->gateway, TEST_ECHO, NULL);
     run_until(f, &f->answers, 2);
     assert_int_equal(f->code, ATL_OK);
-    assert_true(atl_clock_monotonic() - before < 2 * ATL_SECOND);
     raw_close(&raw);
 }
 

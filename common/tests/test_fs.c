@@ -87,7 +87,9 @@ static void replacing_follows_no_link_and_can_keep_the_mode(void **state)
 static int replace_mount_point(void)
 {
     const struct atl_fs_replace_options options = {.allow_mount_point = true};
-    if (unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0 || mount("b", "a", "none", MS_BIND, NULL) != 0)
+    /* ThreadSanitizer has a thread of its own, which rules out a user namespace. */
+    if (unshare(geteuid() == 0 ? CLONE_NEWNS : CLONE_NEWUSER | CLONE_NEWNS) != 0 ||
+        mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 || mount("b", "a", "none", MS_BIND, NULL) != 0)
         return EXIT_NO_NAMESPACE;
     if (atl_fs_replace("a", "x", 1, NULL, NULL) != ATL_E_IO)
         return 1;

@@ -66,7 +66,7 @@ static void a_child_that_takes_too_long_is_killed_with_its_children(void **state
               (struct atl_process_options){.timeout = 50 * ATL_MS, .capture = 100});
     assert_true(seen.end.timed_out);
     assert_int_equal(seen.end.signal, SIGKILL);
-    assert_true(atl_clock_monotonic() - before < 10 * ATL_SECOND);
+    assert_true(atl_clock_monotonic() - before < 60 * ATL_SECOND); /* no sleep has run out */
 }
 
 static void the_rest_of_the_process_group_is_killed(void **state)

@@ -281,9 +281,8 @@ static void plain_and_silent_clients_do_not_block_others(void **state)
     int garbage = connect_plain(&fixture->offer);
     assert_int_equal(write(garbage, "\x16\x03\x01\xff\xffgarbage", 12), 12);
     begin(&connect_op, &fixture->offer, "libvirt");
-    atl_ns before = atl_clock_monotonic();
+    /* One after the other, the silent handshakes would pass the deadline. */
     assert_atl_ok(atl_stream_accept(fixture->server, SOON, &fixture->far, channel, &err), &err);
-    assert_true(atl_clock_monotonic() - before < 5 * ATL_SECOND);
     assert_int_equal(pthread_join(connect_op.thread, NULL), 0);
     fixture->near = connect_op.stream;
     for (size_t i = 0; i < ATL_COUNT(silent); i++)
@@ -428,12 +427,12 @@ static void a_relay_waits_for_its_channel_and_can_be_cancelled(void **state)
 {
     struct pair pair;
     char byte = 0;
+    const atl_ns deadline = SOON; /* the relay would end a little later by itself */
     relays(*state, "something-else", &pair);
     assert_int_equal(read(pair.near_fd, &byte, 1), 0); /* rejected */
     assert_true(ended(pair.near) != ATL_OK);
-    atl_ns before = atl_clock_monotonic();
     atl_stream_relay_free(&pair.far);
-    assert_true(atl_clock_monotonic() - before < 5 * ATL_SECOND);
+    assert_true(atl_clock_monotonic() < deadline);
     assert_int_equal(read(pair.far_fd, &byte, 1), 0);
     pair_end(&pair);
 }

@@ -28,6 +28,9 @@ if(ATL_SANITIZE)
   target_compile_options(atl_base_flags INTERFACE -fsanitize=${ATL_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(atl_base_flags INTERFACE -fsanitize=${ATL_SANITIZE})
 endif()
+if(ATL_SANITIZE STREQUAL thread)
+  target_compile_definitions(atl_base_flags INTERFACE ATL_THREAD_SANITIZER)
+endif()
 if(ATL_FUZZ)
   target_compile_options(atl_base_flags INTERFACE -fsanitize=fuzzer-no-link)
   # clang's check of pointer arithmetic also refuses NULL + 0, the end of an empty array. Only cores keep that check.
@@ -114,7 +117,7 @@ function(atl_unit_test name)
     set_tests_properties(${A_LABEL}.${name} PROPERTIES RUN_SERIAL ON)
   endif()
   set_tests_properties(${A_LABEL}.${name} PROPERTIES
-    ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tools/tsan-suppressions.txt;ATL_SOURCE_DIR=${CMAKE_SOURCE_DIR}")
+    ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;ATL_SOURCE_DIR=${CMAKE_SOURCE_DIR}")
 endfunction()
 
 add_custom_target(fuzzers)

@@ -301,6 +301,8 @@ static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_aren
 {
     Atoll__Qemu__V1__PendingEntry *entry = pb_qemu_pending_entry_new(arena);
     bool secret = strcmp(key, "cipassword") == 0;
+    if (value != NULL && strcmp(key, "boot") == 0 && strcmp(value, "order=") == 0)
+        value = " "; /* as in compute_vm_get_config() */
     entry->key = copy_text(arena, key);
     entry->value = copy_text(arena, secret && value != NULL ? ATL_SECRET_MASK : value);
     entry->pending = copy_text(arena, secret && pending != NULL ? ATL_SECRET_MASK : pending);
