@@ -105,8 +105,9 @@ def shut_down(node, options):
     steps.done("nothing left behind" if node.down() else "nothing to stop")
     if options.purge:
         shutil.rmtree(options.state_dir, ignore_errors=True)
-        if os.path.exists(node.env_file):
-            os.unlink(node.env_file)
+        for path in (node.env_file, ca_file(node)):
+            if os.path.exists(path):
+                os.unlink(path)
     return 0
 
 
@@ -215,7 +216,8 @@ def make_admin(node, _steps):
             pass  # the token did not exist
         token = f"{USER}!{TOKEN_NAME}=" + rest.post(path, privsep=0, comment="made by the quickstart")["value"]
     envfile.write(node.env_file, {"ATOLL_URL": node.url, "ATOLL_HOST": node.address, "ATOLL_NODE": node.name,
-                             "ATOLL_USER": USER, "ATOLL_PASSWORD": password, "ATOLL_TOKEN": token, "ATOLL_CACERT": ca})
+                             "ATOLL_USER": USER, "ATOLL_PASSWORD": password, "ATOLL_TOKEN": token, "ATOLL_CACERT": ca,
+                             "ATOLL_RUN_DIR": node.run_dir})
     return f"{USER} and a token, in {shlex.quote(os.path.relpath(node.env_file, layout.TOP))}"
 
 

@@ -14,13 +14,20 @@
 #include "cli.h"
 #include "io/fs.h"
 
-enum { PIECE = 4096, DETACH_KEY = 0x1d /* Ctrl+] */, QUIET_MS = 2000, KEEP_ALIVE_MS = 30000 };
+enum {
+    PIECE = 4096,
+    DETACH_KEY = 0x1d /* Ctrl+] */,
+    PROMPT_MS = 5000,
+    QUIET_MS = 2000,
+    KEEP_ALIVE_MS = 30000
+};
 
 struct terminal {
     struct cli_channel channel;
     struct atl_buf unsent;
     bool is_tty;
     bool is_shell; /* it ends by itself, so there is no key to detach */
+    bool expects_prompt;
     bool has_input_ended;
     bool has_ended;
     size_t received;
@@ -77,6 +84,7 @@ static bool print_output(struct terminal *terminal, const struct atl_buf *output
 /* After the end of the input, a quiet shell gets Ctrl+D, and a quiet console is left. */
 static void handle_quiet(struct terminal *terminal)
 {
+    terminal->expects_prompt = terminal->is_shell; /* a login shows its prompt only after Enter */
     if (!terminal->has_input_ended)
         atl_buf_char(&terminal->unsent, '2');
     else if (terminal->is_shell)
@@ -91,11 +99,13 @@ static void wait_for_input(struct terminal *terminal, int signals, bool had_outp
     const struct cli_channel *channel = &terminal->channel;
     /* A shell may discard input while it starts, so a script waits for the prompt. */
     bool reads = !terminal->has_input_ended && !channel->blocked &&
-                 (terminal->is_tty || !terminal->is_shell || terminal->received > 2);
+                 (terminal->is_tty || !terminal->expects_prompt || terminal->received > 2);
     struct pollfd fds[] = {{.fd = channel->fd, .events = channel->blocked ? POLLIN | POLLOUT : POLLIN},
                            {.fd = reads ? STDIN_FILENO : -1, .events = POLLIN},
                            {.fd = signals, .events = POLLIN}};
     int wait_ms = terminal->has_input_ended ? QUIET_MS : KEEP_ALIVE_MS;
+    if (terminal->expects_prompt && !terminal->is_shell && terminal->received <= 2)
+        wait_ms = PROMPT_MS;
     if (poll(fds, ATL_COUNT(fds), had_output ? 0 : wait_ms) == 0 && !had_output)
         handle_quiet(terminal);
     if (fds[1].revents != 0)
@@ -153,6 +163,7 @@ static enum atl_code run_session(struct cli_args *args, const struct cli_transpo
     const struct atl_rpc *rpc = args->command->rpc;
     struct terminal terminal = {.is_shell = method == &atl_rpc_console_v1_Consoles_Enter ||
                                             strcmp(args->command->verb, "shell") == 0};
+    terminal.expects_prompt = terminal.is_shell || strcmp(args->command->verb, "enter") == 0;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for SIGPIPE */
     enum atl_code code = cli_node_add(args, transport, arena, err);
     if (code == ATL_OK)

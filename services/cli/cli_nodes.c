@@ -189,7 +189,11 @@ enum atl_code cli_node_add(struct cli_args *args, const struct cli_transport *tr
     if (code != ATL_OK || atl_message_field(args->command->rpc->input, "node") == NULL ||
         param_value(args, "node") != NULL)
         return code;
-    const char *node = args->node != NULL ? args->node : getenv("ATOLL_NODE");
+    /* An optional node is a filter or a setting, such as that of a backup job. It needs an option. */
+    const bool is_needed =
+        in_path(args, "node") ||
+        (atl_message_field(args->command->rpc->input, "node")->flags & ATL_F_REQUIRED) != 0;
+    const char *node = args->node == NULL && is_needed ? getenv("ATOLL_NODE") : args->node;
     if (node == NULL && in_path(args, "node"))
         code = guess_node(args, transport, arena, &node, err);
     if (code == ATL_OK && node != NULL)

@@ -34,7 +34,7 @@ class Stranded(unittest.TestCase):
 
     def test_guests_of_a_dead_node(self) -> None:
         self.rest.post("/pools", poolid="web")
-        for vmid in (100, 101, 102):
+        for vmid in (100, 101, 102, 103):
             self.rest.wait(self.rest.post("/nodes/n3/qemu", vmid=vmid, memory=64, pool="web", protection=1))
         self.rest.post("/storage", storage="local", type="dir", path="/srv/local", content="images")
         self.atoll("vm set 101 --node n3 --scsi0 local:0.01")
@@ -52,9 +52,11 @@ class Stranded(unittest.TestCase):
 
         self.testbed.power_off(3)
         self.assertTrue(wait_until(30, lambda: "offline" in [row["status"] for row in self.rest.get("/nodes")]))
-        self.refused("cluster move-guest 101 --target n1", "may still run on node 'n3'")
+        self.refused("cluster move-guest 100 --target n1", "may still run on node 'n3'")
         self.refused("cluster forget-guest 101", "still in the cluster")
         self.assertTrue(wait_until(30, lambda: self.cluster()["writable"]))
+        self.refused("cluster move-guest 103 --target n1", "--node-is-off 1")
+        self.atoll("cluster move-guest 103 --target n1 --node-is-off 1")
         self.refused("cluster remove n3", "add --force 1")
         self.assertIn("no node now: 100, 101", self.atoll("cluster remove n3 --force 1"))
         self.assertTrue(wait_until(120, lambda: self.cluster().get("secrets") == "done" and self.cluster()["writable"]))
@@ -70,7 +72,7 @@ class Stranded(unittest.TestCase):
         self.assertEqual(int(self.rest.get("/cluster/nextid")), 101)
         self.assertNotIn("/vms/101", [row["path"] for row in self.rest.get("/access/acl")])
         self.rest.wait(self.rest.post("/nodes/n1/qemu", vmid=101))
-        self.assertEqual([row["vmid"] for row in self.rest.get("/pools/web")["members"]], [100, 102])
+        self.assertEqual([row["vmid"] for row in self.rest.get("/pools/web")["members"]], [100, 102, 103])
         self.assertEqual([row["node"] for row in self.rest.get("/nodes")], ["n1", "n2"])
 
     def test_the_majority_is_lost(self) -> None:

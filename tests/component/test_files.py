@@ -151,6 +151,8 @@ class Files(unittest.TestCase):
         self.atoll("store", "put", self.vm, source, "--force", "--dry-run")
         self.atoll("store", "put", self.vm, self.local("binary", b"\x7fELF\0\0\0\1"), "--force", code=2)
         self.assertIn("is empty", self.atoll("store", "put", self.vm, "-", code=2).stderr)
+        raw = self.local("ct.txt", b"lxc.rootfs.path: /\n")
+        self.assertIn("does not start", self.atoll("store", "put", self.vm.replace("qemu-server", "lxc"), raw, code=2).stderr)
         self.atoll("store", "put", ".state/mine", source, code=2)
         self.assertEqual(self.show(self.vm), "cores: 1\n")
         self.assertIn("'mmeory'", self.atoll("store", "put", self.vm, source, "--force").stderr)

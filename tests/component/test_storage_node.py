@@ -190,6 +190,23 @@ class Storage(unittest.TestCase):
     def findings(self) -> list[Any]:
         return [finding for finding in self.env.rest.get("/cluster/check")["findings"] if finding["vmid"] >= 200]
 
+    def test_a_storage_needs_no_symbolic_links(self) -> None:
+        self.shell("mkdir exfat; truncate -s 128M exfat.img; mkfs.exfat exfat.img >/dev/null")
+        self.env.run("mount", "-t", "exfat-fuse", "-o", "loop,allow_other", f"{self.top}/exfat.img", f"{self.top}/exfat")
+        self.addCleanup(self.env.run, "umount", "--lazy", f"{self.top}/exfat")
+        self.env.rest.post("/storage", storage="exfat", type="dir", path=self.top / "exfat", content="images")
+        self.addCleanup(self.env.rest.delete, "/storage/exfat")
+        self.create(190, scsi0="exfat:0.01,format=qcow2", scsi1="exfat:0.01,format=raw")
+        self.assertEqual(self.env.run("ls", "-A", f"{self.top}/exfat/images/190").stdout.split(),
+                         ["vm-190-disk-0.qcow2", "vm-190-disk-1.raw"])
+        self.env.rest.wait(self.env.rest.delete(self.env.path("qemu/190")))
+
+    def test_the_check_lists_disks_without_a_guest(self) -> None:
+        self.create(191, scsi0="disks:0.01")
+        loose = self.env.rest.post(self.env.path("storage/disks/content"), vmid=191, filename="vm-191-loose.raw", size="1M")
+        rows = self.env.rest.get("/cluster/check")["unlisted"]
+        self.assertEqual([row["volid"] for row in rows if "191" in row["volid"]], [loose])
+
     def test_the_check_finds_damage_and_its_commands_repair_it(self) -> None:
         self.shell("mkdir -p images/200 images/201 images/204; cp disk.raw images/201/vm-201-disk-0.raw;"
                    "cp disk.raw images/204/vm-204-disk-0.raw; gzip <disk.raw >disk.gz;"

@@ -126,6 +126,9 @@ class Tenants(unittest.TestCase):
         self.run_task(self.ann, "delete", "qemu", vmid)
         self.assertNotEqual(int(self.admin.get("/cluster/nextid")), vmid)
         self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=vmid, pool="bob"))
+        self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=vmid, pool="bob", archive=archive))
+        self.run_task(self.ann, "post", "qemu", vmid=vmid, pool="ann", archive=archive)
+        self.run_task(self.ann, "delete", "qemu", vmid)
         self.run_task(self.ann, "post", "qemu", vmid=vmid, pool="ann", **NEW["qemu"])
         wait_for_api("the next second", 10, lambda: self.run_task(self.admin, "post", "vzdump", vmid=vmid, storage="local",
                                                                   **{"prune-backups": "keep-last=1"}) is None)

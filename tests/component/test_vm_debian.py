@@ -83,6 +83,8 @@ class DebianVm(unittest.TestCase):
         return self.env.run(*command, script).stdout.strip()
 
     def test_1_cloud_init_sets_up_the_user(self) -> None:
+        # The password comes in a later stage than SSH.
+        wait_for("cloud-init", LIMIT_S, lambda: "done" in self.inside("cloud-init status || true"), 5)
         self.assertEqual(self.inside("hostname"), "first")
         self.assertIn("vm-300-cloudinit.qcow2", self.rest.get(self.env.path("qemu/300/config"))["scsi1"])
         with Terminal(self.rest, self.env.path("qemu", 300)) as terminal:

@@ -194,7 +194,10 @@ static enum atl_code check_place(const struct restore_op *op, const Atoll__Backu
         limit > 0 && op->create.has_bwlimit && (op->create.bwlimit <= 0 || op->create.bwlimit > limit);
     enum atl_code code = require_privilege(op, storage_path(op), "Datastore.Allocate", err);
     if (code != ATL_OK && place->has_vmid && !exceeds)
-        code = require_privilege(op, guest_path(op, place->vmid), "VM.Backup", err);
+        code = place->vmid == op->create.vmid &&
+                       compute_guest_was_owned(op->module->compute, op->request, place->vmid)
+                   ? ATL_OK
+                   : require_privilege(op, guest_path(op, place->vmid), "VM.Backup", err);
     if (code == ATL_OK && (place->kind == NULL || strcmp(place->kind, "lxc") != 0))
         return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not the backup of a container",
                         place->volid);

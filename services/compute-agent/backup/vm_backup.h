@@ -21,10 +21,11 @@ typedef void compute_vm_contents_fn(const Atoll__Backup__V1__BackupPlace *place,
 /*
  * Checks that the caller may read the backup, and reads its configuration and its list of disks. Then calls
  * fn. Its arguments live as long as the request. After an error, it answers the request instead.
- * field: the parameter that names the backup.
+ * restored_id: the id of the restored VM. Its former owners may read its backups.
  */
-void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request, const char *field,
-                              const char *archive, compute_vm_contents_fn *fn, void *user);
+void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request,
+                              uint32_t restored_id, const char *archive, compute_vm_contents_fn *fn,
+                              void *user);
 atl_handler_fn compute_vm_extract_config;
 
 /* --- vm_mover.c: atoll-backup-image and the servers of its disks --- */

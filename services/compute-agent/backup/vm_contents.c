@@ -6,6 +6,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "backup/ct_backup.h"
 #include "backup/vm_backup.h"
+#include "guest/create.h"
 #include "pure/archive_name.h"
 
 enum { READERS_MAX = 32, OUTPUT_MAX = 2 << 20 };
@@ -14,6 +15,7 @@ struct contents_op { /* in the request's arena */
     struct compute_agent *compute;
     struct atl_request *request;
     const char *field;
+    uint32_t restored_id; /* 0: no restore */
     const Atoll__Backup__V1__BackupPlace *place;
     struct atl_process *process;
     compute_vm_contents_fn *fn;
@@ -104,7 +106,12 @@ static enum atl_code check_owner(const struct contents_op *op, struct atl_error 
     const char *guest = atl_arena_format(atl_request_arena(op->request), "/vms/%" PRIu32, op->place->vmid);
     enum atl_code code = require(op, storage_path(op, op->place->volid), "Datastore.Allocate",
                                  op->place->has_vmid ? NULL : err);
-    return code != ATL_OK && op->place->has_vmid ? require(op, guest, "VM.Backup", err) : code;
+    if (code == ATL_OK || !op->place->has_vmid)
+        return code;
+    return op->place->vmid == op->restored_id &&
+                   compute_guest_was_owned(op->compute, op->request, op->restored_id)
+               ? ATL_OK
+               : require(op, guest, "VM.Backup", err);
 }
 
 static void on_located(const struct atl_reply *reply, void *user)
@@ -168,11 +175,16 @@ static void read_contents(const struct contents_op *settings, const char *archiv
         fail_request(op);
 }
 
-void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request, const char *field,
-                              const char *archive, compute_vm_contents_fn *fn, void *user)
+void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request,
+                              uint32_t restored_id, const char *archive, compute_vm_contents_fn *fn,
+                              void *user)
 {
-    const struct contents_op op = {
-        .compute = compute, .request = request, .field = field, .fn = fn, .user = user};
+    const struct contents_op op = {.compute = compute,
+                                   .request = request,
+                                   .field = "archive",
+                                   .restored_id = restored_id,
+                                   .fn = fn,
+                                   .user = user};
     read_contents(&op, archive);
 }
 

@@ -255,7 +255,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
 static void read_backup(void *user)
 {
     struct restore_op *op = user;
-    compute_vm_read_contents(op->qemu->compute, op->request, "archive", op->in->archive, on_contents, op);
+    compute_vm_read_contents(op->qemu->compute, op->request, op->in->vmid, op->in->archive, on_contents, op);
 }
 
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,

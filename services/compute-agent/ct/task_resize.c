@@ -88,7 +88,9 @@ static enum atl_code grow_or_undo(struct compute_ct_task *worker, const struct d
     if (code == ATL_OK || driver->grow_undo == NULL)
         return code;
     if (running)
-        atl_task_warn(worker->task, "the image may have grown; repeat the command to finish the resize");
+        atl_task_warn(
+            worker->task,
+            "the image may have grown; repeat the command to finish the resize, if need be after a shutdown");
     else if (driver->grow_undo(path, disk->info->size_bytes, &undo) != ATL_OK)
         atl_task_warn(worker->task, "the resize was not undone: %s; repeat the command to finish it",
                       undo.text);

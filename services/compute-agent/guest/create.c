@@ -67,6 +67,15 @@ static void on_reserved(const struct atl_txn_result *result, void *user)
     atl_request_fail(options->request, &op->error, NULL);
 }
 
+bool compute_guest_was_owned(const struct compute_agent *compute, struct atl_request *request, uint32_t vmid)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const char *user = atl_request_principal(request)->user;
+    const struct atl_file *file = atl_tree_cache_get(compute->tree_cache, atl_retired_path(vmid, arena));
+    const struct atl_retired retired = atl_retired_read(file != NULL ? file->bytes : NULL, arena);
+    return user != NULL && atl_list_has(&retired.owners, user);
+}
+
 /* Whoever gets the id of a deleted guest also gets its backups and volumes. */
 static enum atl_code claim_id(const struct compute_guest_create_options *options, struct atl_txn *txn,
                               struct atl_error *err)

@@ -1,6 +1,8 @@
 /* VM configuration files: round trip, digest, validation and defaults. */
 #include "atl_test.h"
 
+#include "atoll/backup/v1/image.msg.h"
+#include "core/vm/backup.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 
@@ -217,6 +219,30 @@ static void requests_for_new_volumes_are_parsed(void **state)
     }
 }
 
+static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *config;
+        bool is_fixed;
+    } rows[] = {{"meta: creation-qemu=7.2.22,ctime=1\n", false},
+                {"meta: creation-qemu=10.0.6,ctime=1\n", false},
+                {"meta: creation-qemu=7.2.0,ctime=1\n", true},
+                {"meta: creation-qemu=9.2.0,ctime=1\n", true},
+                {"cores: 2\n", true},
+                {"pci-layout: automatic\n", false},
+                {"meta: creation-qemu=7.2.22,ctime=1\npci-layout: fixed\n", true}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+        const struct compute_restore_input input = {.contents = &contents, .vmid = 100};
+        struct compute_restore_plan plan;
+        contents.config = atl_arena_strdup(&arena, rows[i].config);
+        assert_int_equal(compute_restore_plan(&input, &arena, &plan, NULL), ATL_OK);
+        assert_int_equal(compute_has_fixed_pci(plan.config), rows[i].is_fixed);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +256,7 @@ int main(void)
         cmocka_unit_test(other_prefixes_are_kept_and_never_multicast),
         cmocka_unit_test(volumes_of_a_guest_are_all_it_names),
         cmocka_unit_test(requests_for_new_volumes_are_parsed),
+        cmocka_unit_test(only_backups_of_earlier_builds_keep_the_automatic_layout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "vm/bitmaps.h"
 #include "vm/task.h"
@@ -97,6 +98,10 @@ static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_erro
                         worker->spec->disk);
     if (compute_drive_is_content(drive))
         return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': the volume is not a guest disk",
+                        worker->spec->disk);
+    if (compute_volume_is_base(drive->file))
+        return atl_fail(err, ATL_E_INVALID, "disk",
+                        "can't resize '%s': it is the base volume of a template; resize the disk of a clone",
                         worker->spec->disk);
     enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
     if (code == ATL_OK)

@@ -5,6 +5,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disks.h"
 #include "core/vm/request.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
@@ -27,6 +28,12 @@ void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__
 void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
 {
     compute_vm_log_without_effect(worker, set);
+    for (const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
+         set->has_template_ && !set->template_ && disk->name != NULL; disk++)
+        if (compute_volume_is_base(disk->volid))
+            atl_task_log(worker->task,
+                         "WARN: %s stays a read-only base volume, so the VM cannot start; make a full clone",
+                         disk->name);
     const char *missing = compute_vm_missing_model(worker, set);
     if (missing != NULL)
         atl_task_log(worker->task, "WARN: %s", missing);
@@ -249,7 +256,8 @@ static const char *scsi_name(const struct hot *hot, uint32_t index)
 static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, const char **ret_domain,
                                        struct atl_error *err)
 {
-    const char *xml = atl_arena_format(&hot->worker->arena, "<controller type='scsi' index='%" PRIu32 "'/>", index);
+    const char *xml =
+        atl_arena_format(&hot->worker->arena, "<controller type='scsi' index='%" PRIu32 "'/>", index);
     struct atl_wait wait = atl_task_wait(hot->worker->task, 2 * RELEASE_WITHIN, 500 * ATL_MS);
     do {
         (void)send_device(hot, COMPUTE_DETACH, xml, NULL); /* it fails while an earlier request is open */
