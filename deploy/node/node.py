@@ -337,10 +337,11 @@ class Node:
         wait_until(10, lambda: not os.path.exists(f"/proc/{pid}") or cleanup.is_zombie(pid))
         cleanup.reap(pid, (self.saved() or {}).get("launcher"))
 
-    def power_off(self):
+    def power_off(self, after_kill=lambda: None):
         """Kills an isolated node at once, like a power cut. Its files stay."""
         pid = self.init_pid()
         os.kill(pid, signal.SIGKILL)
+        after_kill()
         wait_until(10, lambda: not os.path.exists(f"/proc/{pid}") or cleanup.is_zombie(pid))
         saved = self.saved()
         cleanup.reap(pid, saved.get("launcher"))

@@ -252,8 +252,8 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
 }
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((
-    r"is locked \(suspended\)", "already used", "needs the volume", "linked clone", "snapshots?\\b.*(live|online)",
-    "(live|online).*snapshot", "Full clone of a running container", "running container", "hibernated")))
+    r"is locked \(suspended\)", "already used", "needs the volume", "is a linked clone", "running container", "hibernated",
+    "snapshot .* on a local disk while the guest is running")))
 
 
 def is_documented(refusal: Refused) -> bool:

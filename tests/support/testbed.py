@@ -350,12 +350,14 @@ class Testbed:
     def power_off(self, which: Which) -> None:
         """Kills all processes of the node at once. Its files stay."""
         node = self.node(which)
+
+        def thaw() -> None:
+            """With cgroup v1, a frozen container dies only when it is thawed."""
+            for state in glob.glob(os.path.join(FREEZER, node.cgroup, "**", "freezer.state"), recursive=True):
+                with contextlib.suppress(OSError), open(state, "w", encoding="ascii") as out:
+                    out.write("THAWED")
         self.resume(which)
-        node.power_off()
-        # With cgroup v1, a frozen container dies only when it is thawed.
-        for state in glob.glob(os.path.join(FREEZER, node.cgroup, "**", "freezer.state"), recursive=True):
-            with contextlib.suppress(OSError), open(state, "w", encoding="ascii") as out:
-                out.write("THAWED")
+        node.power_off(thaw)
 
     def reset(self, which: Which) -> None:
         """Resets the node as a watchdog does. Frozen processes are killed before they can run again."""

@@ -496,6 +496,11 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     compute_push_soon(module->compute->push);
 }
 
+static void repair_guest(uint32_t vmid, void *user)
+{
+    compute_ct_volumes_sweep(user, vmid);
+}
+
 static void serve_methods(struct compute_ct_module *module)
 {
     const struct atl_handler handlers[] = {
@@ -549,6 +554,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                     .infos = module->infos,
                                                     .spec_type = &atl_msg_lxc_v1_TaskSpec,
                                                     .build_spec = build_cleanup_spec,
+                                                    .repair = repair_guest,
                                                     .user = module};
     module->cleanup = compute_cleanup_open(&cleanup);
     atl_tree_cache_on_batch(compute->tree_cache, on_batch, module);

@@ -12,6 +12,7 @@ static void module_attach(void)
     compute_vm_hooks.check_no_clones = compute_vm_check_no_clones;
     compute_vm_hooks.hibernate = compute_vm_hibernate;
     compute_vm_hooks.sweep_operations = compute_vm_operation_sweep;
+    compute_vm_hooks.repair_operation = compute_vm_operation_repair;
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)

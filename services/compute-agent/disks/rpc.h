@@ -35,6 +35,7 @@ void compute_vm_start_operation(struct compute_vm_start *start);
 /* Start a task that settles an operation whose worker was killed: when it ends, and at the agent's start. */
 void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
 void compute_vm_operation_sweep(struct compute_vm_module *qemu);
+void compute_vm_operation_repair(uint32_t vmid, void *user);
 /* The same for a locked guest that has come from another node. user: the module. */
 compute_guest_arrival_fn compute_vm_operation_arrived;
 

@@ -127,6 +127,11 @@ static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own
         atl_log(ATL_ERROR, "clean-up-failed", "cannot repair VM %s: %s", id, error.text);
 }
 
+void compute_vm_operation_repair(uint32_t vmid, void *user)
+{
+    repair_guest(user, vmid, true);
+}
+
 void compute_vm_operation_arrived(uint32_t vmid, void *user)
 {
     repair_guest(user, vmid, false);

@@ -91,6 +91,26 @@ static void clean_up_guest(const struct compute_cleanup *cleanup, uint32_t vmid)
                 kind->label, id);
 }
 
+/* A repair fails while another service is still down. The wait doubles with each failed task. */
+static bool is_repair_due(const struct compute_cleanup *cleanup, uint32_t vmid)
+{
+    enum { FIRST_WAIT_S = 10, DOUBLINGS_MAX = 8 };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_upid_filter filter = {.id = atl_arena_format(&arena, "%" PRIu32, vmid),
+                                           .limit = DOUBLINGS_MAX};
+    struct atl_task_info *tasks = NULL;
+    size_t count = 0;
+    size_t total = 0;
+    size_t failures = 0;
+    if (compute_guest_has_active_task(cleanup->options.compute, vmid))
+        return false;
+    atl_task_list(cleanup->options.compute->reader, &filter, &arena, &tasks, &count, &total);
+    while (failures < count && !compute_task_succeeded(&tasks[failures]))
+        failures++;
+    /* A repair that succeeds and leaves the lock would do the same again. */
+    return failures > 0 && llabs(atl_clock_wall_seconds() - tasks[0].ended) >= (FIRST_WAIT_S << failures) / 2;
+}
+
 static void check_new_reservations(void *user)
 {
     struct compute_cleanup *cleanup = user;
@@ -98,6 +118,9 @@ static void check_new_reservations(void *user)
     for (size_t i = 0; i < count; i++) {
         uint32_t vmid = compute_guest_info_at(cleanup->options.infos, i)->vmid;
         const struct atl_file *file = find_reservation(cleanup, vmid);
+        if (file == NULL && compute_guest_info_at(cleanup->options.infos, i)->lock != NULL &&
+            is_repair_due(cleanup, vmid))
+            cleanup->options.repair(vmid, cleanup->options.user);
         if (file != NULL && atl_revision_compare(file->revision, cleanup->checked_up_to) > 0 &&
             atl_revision_compare(file->revision, cleanup->due_up_to) <= 0)
             clean_up_guest(cleanup, vmid);

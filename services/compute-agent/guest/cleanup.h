@@ -25,6 +25,8 @@ struct compute_cleanup_options {
     /* Returns the specification of the destroy task, in the arena. */
     const ProtobufCMessage *(*build_spec)(const struct compute_leftover *leftover, struct atl_arena *arena,
                                           void *user);
+    /* Starts the repair of a locked guest, if its file has a journal. */
+    void (*repair)(uint32_t vmid, void *user);
     void *user;
 };
 
@@ -35,7 +37,7 @@ void compute_cleanup_close(struct compute_cleanup **cleanup);
 /*
  * Checks all reservations. Call it once, when the tree cache and the task spool are ready. From then on, each
  * new reservation is checked after COMPUTE_GUEST_RESERVE_S: a transaction that timed out may still commit,
- * and its reservation has no task.
+ * and its reservation has no task. The same check repeats the repairs that have failed.
  */
 void compute_cleanup_start(struct compute_cleanup *cleanup);
 

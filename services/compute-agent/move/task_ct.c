@@ -32,6 +32,13 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
     request.volid = atl_arena_strdup(&move_op->worker->arena, move->volid);
     enum atl_code code = atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base,
                                        0, &move_op->worker->arena, &output, err);
+    if (code == ATL_E_ABSENT && strncmp(move->name, "unused", strlen("unused")) == 0) {
+        /* It is not replicated, so a failover has left it on another node. */
+        atl_task_log(move_op->worker->task, "%s: this node lacks '%s'; the entry stays", move->name,
+                     move->volid);
+        move->shared = true;
+        return ATL_OK;
+    }
     if (code != ATL_OK)
         return code;
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;

@@ -81,6 +81,13 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
         if (code == ATL_E_ABSENT && volume->is_memory)
             return atl_fail(err, code, NULL, "%s: its memory '%s' does not exist; delete the snapshot first",
                             volume->name, volume->volid);
+        if (code == ATL_E_ABSENT && (volume->unused || volume->pending) && !is_remote(source)) {
+            /* It is not replicated, so a failover has left it on another node. */
+            atl_task_log(source->worker.task, "%s: this node lacks '%s'; the entry stays", volume->name,
+                         volume->volid);
+            volume->is_path = volume->declared_shared = true;
+            continue;
+        }
         if (code != ATL_OK)
             return code;
         volume->shared = info->shared && !is_remote(source);

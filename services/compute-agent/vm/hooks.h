@@ -19,6 +19,7 @@ struct compute_vm_hooks {
                                      struct atl_error *err);
     atl_handler_fn *hibernate;
     void (*sweep_operations)(struct compute_vm_module *qemu);
+    void (*repair_operation)(uint32_t vmid, void *qemu);
 
     /* --- move/; see move/module.h --- */
     enum atl_code (*receive)(struct compute_guest_task *task,

@@ -447,6 +447,19 @@ static enum atl_code drop_volume(int folder, const struct storage_volume *volume
     return code == ATL_OK ? remove_file(folder, mark.text, err) : code;
 }
 
+/* A failover drops the snapshots, so their memory on the old node has no user. It expires with the disks. */
+static enum atl_code keep_memory(int folder, const char *name, uint32_t vmid, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *prefix = atl_arena_format(&arena, "vm-%" PRIu32 "-", vmid);
+    if (strncmp(name, prefix, strlen(prefix)) != 0 ||
+        strncmp(name + strlen(prefix), "state-", strlen("state-")) != 0)
+        return ATL_OK;
+    const char *kept =
+        atl_arena_format(&arena, "%skept-%jd-%s", prefix, (intmax_t)time(NULL), name + strlen(prefix));
+    return renameat(folder, name, folder, kept) < 0 ? dir_fail(err, "cannot rename", name) : ATL_OK;
+}
+
 static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
                               size_t keep_count, struct atl_error *err)
 {
@@ -474,8 +487,9 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
         if (find_dropped(names[i], &any, keep, keep_count, &volume))
             code = drop_volume(folder, &volume, err);
         /* Only a run names volumes to keep. Otherwise the guest may be here and use the kept volume. */
-        else if (keep_count > 0 && has_expired(names[i], vmid) && !is_kept(names[i], keep, keep_count))
-            code = remove_file(folder, names[i], err);
+        else if (keep_count > 0 && !is_kept(names[i], keep, keep_count))
+            code = has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
+                                               : keep_memory(folder, names[i], vmid, err);
     }
     if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
         (void)unlinkat(root, storage_volume_folder(storage, &any, &arena), AT_REMOVEDIR); /* if it is empty */
