@@ -73,10 +73,11 @@ ATL_MUST_CHECK enum atl_code compute_task_begin_internal(struct compute_agent *c
                                                          const char *id, const ProtobufCMessage *spec,
                                                          char ret_upid[ATL_UPID_MAX], struct atl_error *err);
 
-/* Returns whether the task has ended with OK or with warnings. */
+/* types: separated by commas. */
 bool compute_task_is_of(const struct atl_task_info *info, const char *types);
 /* "qmclone-cleanup". It has the worker of "qmclone", and counts as that type for compute_task_is_of(). */
 const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena);
+/* Returns whether the task has ended with OK or with warnings. */
 bool compute_task_succeeded(const struct atl_task_info *info);
 
 /* True for the task of a console session, which changes nothing and delays no other task. */
@@ -175,6 +176,12 @@ struct compute_module {
      * up after killed workers here. Optional.
      */
     void (*task_changed)(void *self, const struct atl_task_info *info);
+    /*
+     * Gets a request for the status of a task that has just ended. If it was a power task of this module,
+     * reads the guest's state, calls compute_task_answer_status() and returns true. Optional.
+     */
+    bool (*show_result)(void *self, struct atl_request *request, const ProtobufCMessage *input,
+                        const struct atl_task_info *info);
     /* Returns the worker program for a task type, or NULL for the agent's own program. Optional. */
     const char *(*program)(const char *type, void *self);
 };

@@ -138,7 +138,8 @@ class Settings(unittest.TestCase):
         vmid, _ = self.create()
         for command, status in (("start", "running"), ("stop", "stopped")) * 3:
             upid = self.rest.post(self.env.path("qemu", vmid, "status", command))
-            wait_for_api(command, 60, lambda u=upid: self.rest.get(self.env.path("tasks", u, "status")).get("exitstatus"), 0.001)
+            wait_for_api(command, 60, lambda u=upid: self.rest.get(self.env.path("tasks", u, "status")).get("exitstatus"),
+                         0.001)
             self.assertEqual([row["status"] for row in self.rest.get("/cluster/resources", type="vm") if row["vmid"] == vmid],
                              [status])
 

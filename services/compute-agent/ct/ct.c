@@ -15,6 +15,7 @@
 #include "ct/task.h"
 #include "io/log.h"
 #include "node/push.h"
+#include "node/rpc_tasks.h"
 
 struct compute_ct_hooks compute_ct_hooks;
 
@@ -468,7 +469,8 @@ static void on_batch(void *user)
     compute_ct_hooks.sweep_other_moves(module);
 }
 
-void compute_ct_note_task_end(struct compute_ct_module *module, const struct atl_task_info *info)
+/* Reads the state of the container that an ended task has worked on. */
+static void note_task_end(struct compute_ct_module *module, const struct atl_task_info *info)
 {
     const uint32_t vmid = (uint32_t)compute_ct_number(info->parts.id);
     struct compute_ct_guest *guest = compute_ct_find_guest(module, vmid);
@@ -488,7 +490,7 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     bool is_ours = strncmp(info->parts.type, "vz", 2) == 0 || strcmp(info->parts.type, "move_volume") == 0;
     if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
         return;
-    compute_ct_note_task_end(module, info);
+    note_task_end(module, info);
     compute_cleanup_task_ended(module->cleanup, info);
     compute_ct_hooks.move_changed(module, info, (uint32_t)vmid);
     compute_ct_volumes_changed(module, info, (uint32_t)vmid);
@@ -578,6 +580,17 @@ static void module_close(void *self)
     free(module);
 }
 
+static bool module_show_result(void *self, struct atl_request *request, const ProtobufCMessage *input,
+                               const struct atl_task_info *info)
+{
+    struct compute_ct_module *module = self;
+    if (!compute_task_is_of(info, "vzstart,vzstop,vzshutdown"))
+        return false;
+    note_task_end(module, info);
+    compute_task_answer_status(module->compute, request, input);
+    return true;
+}
+
 const struct compute_module compute_ct_module = {
     .name = "lxc",
     .open = module_open,
@@ -588,5 +601,6 @@ const struct compute_module compute_ct_module = {
     .tasks = compute_ct_tasks,
     .task_count = COMPUTE_CT_TASKS,
     .task_changed = module_task_changed,
+    .show_result = module_show_result,
     .program = module_program,
 };

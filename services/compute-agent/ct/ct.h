@@ -44,8 +44,6 @@ struct compute_ct_module {
 
 /* Queries the driver and updates the list of running containers. NULL: not running. */
 struct compute_ct_guest *compute_ct_refresh_guest(struct compute_ct_module *module, uint32_t vmid);
-/* Reads the state of the container that an ended task has worked on. */
-void compute_ct_note_task_end(struct compute_ct_module *module, const struct atl_task_info *info);
 struct compute_ct_guest *compute_ct_find_guest(const struct compute_ct_module *module, uint32_t vmid);
 
 /* Reads the usage of a running container and updates its CPU sample. nets: see compute_guest_info. */

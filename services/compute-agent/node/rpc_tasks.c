@@ -7,10 +7,8 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
-#include "ct/ct.h"
 #include "node/push.h"
 #include "task/request.h"
-#include "vm/vm.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
 
@@ -142,9 +140,10 @@ static void answer_status(struct atl_request *request, const ProtobufCMessage *i
         atl_request_fail(request, &error, NULL);
 }
 
-static void on_vm_refreshed(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_task_answer_status(struct compute_agent *compute, struct atl_request *request,
+                                const ProtobufCMessage *input)
 {
-    compute_push_before(((struct compute_vm_module *)user)->compute->push, request, input, answer_status);
+    compute_push_before(compute->push, request, input, answer_status);
 }
 
 /* A client that has seen a power task end must find its result in /cluster/resources. */
@@ -160,21 +159,13 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
         atl_request_fail(request, &error, NULL);
         return;
     }
-    if (info.state != ATL_TASK_STOPPED) {
-        reply_status(request, &info);
-        return;
-    }
-    const uint32_t vmid = (uint32_t)strtoul(info.parts.id, NULL, 10);
-    const bool is_recent = llabs(atl_clock_wall_seconds() - info.ended) <= RECENT_S;
-    if (is_recent && compute_task_is_of(&info, "qmstart,qmstop,qmshutdown,qmsuspend")) {
-        compute_vm_refresh_state(compute_module_state(compute, &compute_vm_module), request, input, vmid,
-                                 on_vm_refreshed);
-    } else if (is_recent && compute_task_is_of(&info, "vzstart,vzstop,vzshutdown")) {
-        compute_ct_note_task_end(compute_module_state(compute, &compute_ct_module), &info);
-        compute_push_before(compute->push, request, input, answer_status);
-    } else {
-        reply_status(request, &info);
-    }
+    const bool has_just_ended =
+        info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) <= RECENT_S;
+    for (size_t i = 0; has_just_ended && i < compute->module_count; i++)
+        if (compute->modules[i]->show_result != NULL &&
+            compute->modules[i]->show_result(compute->module_states[i], request, input, &info))
+            return;
+    reply_status(request, &info);
 }
 
 static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -5,5 +5,8 @@
 #include "compute.h"
 
 void compute_task_rpc_serve(struct compute_agent *compute);
+/* Pushes the node's status, and then answers a request of Tasks.GetStatus. */
+void compute_task_answer_status(struct compute_agent *compute, struct atl_request *request,
+                                const ProtobufCMessage *input);
 
 #endif

@@ -58,7 +58,9 @@ static enum atl_code note_pid(struct compute_vm_task *worker, pid_t pid, struct 
 {
     const char *text =
         atl_arena_format(&worker->arena, "%d %" PRIu64 "\n", (int)pid, atl_process_started(pid));
-    return atl_fs_write(pid_path(worker), text, strlen(text), &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_TRUNC, .mode = 0600}, err);
+    return atl_fs_write(pid_path(worker), text, strlen(text),
+                        &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_TRUNC, .mode = 0600},
+                        err);
 }
 
 void compute_vm_kill_tpm(struct compute_vm_task *worker)

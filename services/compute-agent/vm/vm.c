@@ -14,6 +14,7 @@
 #include "io/log.h"
 #include "node/figures.h"
 #include "node/push.h"
+#include "node/rpc_tasks.h"
 #include "vm/exits.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hooks.h"
@@ -490,6 +491,21 @@ static const struct atl_task_type task_types[] = {
     {"qmdestroy", compute_vm_task_destroy}, {"resize", compute_vm_task_resize},
 };
 
+static void on_result_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    compute_task_answer_status(((struct compute_vm_module *)user)->compute, request, input);
+}
+
+static bool show_result(void *self, struct atl_request *request, const ProtobufCMessage *input,
+                        const struct atl_task_info *info)
+{
+    if (!compute_task_is_of(info, "qmstart,qmstop,qmshutdown,qmsuspend"))
+        return false;
+    compute_vm_refresh_state(self, request, input, (uint32_t)strtoul(info->parts.id, NULL, 10),
+                             on_result_read);
+    return true;
+}
+
 const struct compute_module compute_vm_module = {
     .name = "qemu",
     .open = module_open,
@@ -500,4 +516,5 @@ const struct compute_module compute_vm_module = {
     .tasks = task_types,
     .task_count = ATL_COUNT(task_types),
     .task_changed = task_changed,
+    .show_result = show_result,
 };
