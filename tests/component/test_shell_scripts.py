@@ -181,7 +181,7 @@ class Volumes(unittest.TestCase):
     def test_rescan_finds_volumes_and_sizes(self) -> None:
         self.make_container(114)
         self.addCleanup(shell, "qm destroy 214; qm unlock 215; qm destroy 215")
-        shell("qm create 214 --scsi0 local:1; qm create 215; qm set 215 --lock backup\n"
+        shell("qm create 214 --scsi0 local:1,format=raw; qm create 215; qm set 215 --lock backup\n"
               "truncate -s 2G $(pvesm path local:214/vm-214-disk-0.raw)\n"
               "pvesm alloc local 214 vm-214-disk-5.raw 4M; pvesm alloc local 114 vm-114-disk-5.raw 4M")
         self.assertIn("as 'unused0'", output("qm rescan --dryrun"))

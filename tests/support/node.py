@@ -192,7 +192,7 @@ class NodeEnv:
             text = self.log_text(service)
             match = REPORTS.search(text)
             if match:
-                found.append(f"atoll-{service}:\n" + text[max(0, match.start() - 500):match.start() + 3000])
+                found.append(f"atoll-{service}:\n" + text[max(0, match.start() - 500):match.start() + 8000])
         return found
 
     def stop(self, check: bool = True) -> None:

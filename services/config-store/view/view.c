@@ -198,6 +198,8 @@ void config_view_member(struct config_view *view, const char *node, bool online)
 
 struct config_status *config_view_status(struct config_view *view)
 {
+    /* This applies the queued changes now. A later call would free rows that the caller has borrowed. */
+    (void)config_store_tree(view->config->store);
     return view->status;
 }
 
