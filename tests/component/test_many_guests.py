@@ -98,7 +98,7 @@ class ManyGuests(unittest.TestCase):
             self.assertEqual(self.env.pid("storage-agent"), storage_agent)
         finally:
             os.kill(storage_agent, signal.SIGCONT)
-        self.assertEqual((new_vm["name"], new_vm["cpulimit"], new_ct["memory"]), (label, len(label), 64 + len(label)))
+        self.assertEqual((new_vm["name"], new_vm["cpulimit"], new_ct["memory"]), (label, str(len(label)), 64 + len(label)))
         self.assertRegex(new_vm["virtio0"], ",backup=[01],size=")
         self.assertEqual(new_ct["mp0"], old_ct["mp0"])
 

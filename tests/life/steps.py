@@ -1,4 +1,5 @@
 """The operations in a guest's life. Each returns the model after it, or None if it does not apply now."""
+import dataclasses
 import random
 import re
 from collections.abc import Callable
@@ -30,10 +31,12 @@ class Step:
         self.world.do(self.life, verb, tail, **params)
         return expected
 
-    def write(self) -> Life | None:
+    def write(self, may_trim: bool = True) -> Life | None:
         if self.life.state != "running":
             return None
         write = choose_write(self.life.disks, self.chance)
+        if write.kind == "trim" and not may_trim:
+            write = dataclasses.replace(write, kind="zero")
         self.world.write(self.life, write)
         self.life = self.life.with_disks(after_write(self.life.disks, write))
         return self.life
@@ -41,9 +44,10 @@ class Step:
     def while_writing(self, path: str, /, **params: Any) -> Moments:
         """Runs a task beside the writes of a VM. Returns each content that the disks had meanwhile."""
         moments = [self.life.disks]
+        may_trim = path.endswith("/vzdump")  # QEMU ignores a trim while it mirrors the disk
 
         def write() -> None:
-            if self.is_vm and len(moments) < 12 and self.write():
+            if self.is_vm and len(moments) < 12 and self.write(may_trim):
                 moments.append(self.life.disks)
         self.world.finish(self.life, self.world.begin(self.life, "post", path, **params), write)
         return tuple(moments)
@@ -229,6 +233,8 @@ class Step:
         if life.state == "running":
             self.world.do(life, "post", "status/stop")
         moved = life.but(node=life.replica[0], moments=life.replica[1], state="stopped", snapshots={}, replica=None)
+        wait_for_api("the end of the guest's tasks", LIMIT_S, lambda: all(
+            "endtime" in task for task in self.world.rest(moved).get("/cluster/tasks") if task.get("id") == str(life.vmid)))
         self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0",
                                  "--node", f"n{moved.node}", "--start", "0")
         self.wait_for_job(moved, f"n{life.node}")
