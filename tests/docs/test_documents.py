@@ -61,7 +61,7 @@ class Documents(unittest.TestCase):
     def test_tutorial(self) -> None:
         text = self.look_at(*TUTORIAL)
         self.assertRegex(text, r'"host-name": ?"web1"')  # from the cloud-init drive
-        self.assertRegex(text, r'"exitcode": ?0')  # the file was removed
+        self.assertRegex(text, r'"exitcode" ?: ?0')  # the file was removed
         self.assertRegex(text, r'"content": ?"42 orders"')  # the restore brought it back
 
     def test_hacking(self):
