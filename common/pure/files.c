@@ -6,6 +6,7 @@
 
 #include "atoll/cluster/v1/options.atl.h"
 #include "atoll/ha/v1/ha.atl.h"
+#include "atoll/image/v1/catalogue.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
@@ -24,6 +25,7 @@ static const struct kind {
     {"nodes/*/lxc/*.conf", &atl_msg_lxc_v1_File, NULL, NULL, true},
     {"datacenter.cfg", &atl_msg_cluster_v1_Datacenter, NULL, NULL, false},
     {"storage.cfg", &atl_msg_storage_v1_Entry, "storage", "pve-storage-id", false},
+    {"images.cfg", &atl_msg_image_v1_Source, "id", NULL, false},
     {"ha/resources.cfg", &atl_msg_ha_v1_Resource, "sid", "pve-vmid", false},
     {"ha/rules.cfg", &atl_msg_ha_v1_Rule, "rule", NULL, false},
     {"ha/groups.cfg", &atl_msg_ha_v1_Group, "group", NULL, false},

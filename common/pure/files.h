@@ -1,4 +1,5 @@
-/* The files of the tree that the codec reads, by path: guests, datacenter.cfg, storage.cfg and those in ha/.
+/* The files of the tree that the codec reads, by path: guests, datacenter.cfg, storage.cfg, images.cfg and
+ * those in ha/.
  */
 #ifndef ATL_PURE_FILES_H
 #define ATL_PURE_FILES_H

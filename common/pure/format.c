@@ -32,6 +32,7 @@ static const struct format formats[] = {
     {"bridge-pair", "1|[\\w.-]+(?::[\\w.-]+)?", NULL, "a bridge, a pair SOURCE:TARGET or 1"},
     {"disk-size", "[0-9]+(?:\\.[0-9]+)?[KMGT]?", NULL, "a size, such as 32G"},
     {"dns-name", NULL, atl_format_dns_name, "a DNS name"},
+    {"download-target", NULL, atl_format_download_target, "an IP address, a network or the word private"},
     {"email", "[\\w+~-]+(?:\\.[\\w+~-]+)*@[A-Za-z0-9-]+(?:\\.[A-Za-z0-9-]+)*", NULL, "an email address"},
     {"email-or-username",
      "[\\w+~-]+(?:\\.[\\w+~-]+)*@[A-Za-z0-9-]+(?:\\.[A-Za-z0-9-]+)*|(?=.{1,64}$)[^\\s:/"

@@ -31,6 +31,7 @@ bool atl_format_cidr_any(const char *value, size_t length);
 bool atl_format_cidr4(const char *value, size_t length);
 bool atl_format_cidr6(const char *value, size_t length);
 bool atl_format_ip_or_cidr(const char *value, size_t length);
+bool atl_format_download_target(const char *value, size_t length);
 bool atl_format_dns_name(const char *value, size_t length);
 bool atl_format_address(const char *value, size_t length);
 bool atl_format_portal(const char *value, size_t length);

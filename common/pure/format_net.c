@@ -169,6 +169,12 @@ static bool is_word(const char *value, size_t length, const char *word)
     return length == strlen(word) && memcmp(value, word, length) == 0;
 }
 
+bool atl_format_download_target(const char *value, size_t length)
+{
+    return is_word(value, length, "private") || atl_format_ip(value, length) ||
+           atl_format_cidr_any(value, length);
+}
+
 bool atl_format_ipv4_config(const char *value, size_t length)
 {
     return is_word(value, length, "dhcp") || is_word(value, length, "manual") ||

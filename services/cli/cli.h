@@ -163,6 +163,11 @@ ATL_MUST_CHECK enum atl_code cli_exec_run(struct cli_args *args, const struct cl
                                           struct atl_arena *arena, struct atl_errors *errors,
                                           struct atl_error *err);
 
+/* `atoll vm launch` and `atoll ct launch`. */
+ATL_MUST_CHECK enum atl_code cli_launch_run(struct cli_args *args, const struct cli_transport *transport,
+                                            struct atl_arena *arena, struct atl_errors *errors,
+                                            struct atl_error *err);
+
 /* `qm wait`, and `qm monitor` with its commands on standard input. */
 ATL_MUST_CHECK enum atl_code cli_vm_wait(struct cli_args *args, const struct cli_transport *transport,
                                          struct atl_arena *arena, struct atl_errors *errors,

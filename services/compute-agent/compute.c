@@ -17,6 +17,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "launch/launch.h"
 #include "local/module.h"
 #include "move/module.h"
 #include "node/push.h"
@@ -34,6 +35,7 @@ static const struct compute_module *const all_modules[] = {
     &compute_console_module,      &compute_schedule_module,  &compute_backup_module,
     &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
     &compute_file_restore_module, &compute_replica_module,   &compute_local_module,
+    &compute_launch_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 

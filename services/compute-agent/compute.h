@@ -36,7 +36,7 @@ struct compute_options {
 
 struct compute_module;
 
-enum { COMPUTE_MODULES_MAX = 16 };
+enum { COMPUTE_MODULES_MAX = 24 };
 
 struct compute_agent {
     struct compute_options options;

@@ -1,5 +1,5 @@
-/* Folders as archives; see archive.h. */
-#include "archive.h"
+/* Folders as archives; see folder_tar.h. */
+#include "folder_tar.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -106,7 +106,8 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
     bool is_slow = job->is_slow || (job->driver != NULL && job->driver->is_backup_server);
     if (is_slow || job->driver == NULL) /* a job without a driver may visit all storages */
         storage_read_secrets(job->agent, &job->config, &job->arena);
-    if (atl_pool_add(is_slow ? job->agent->backup_pool : job->agent->pool, &job->pool_job, &err) == ATL_OK)
+    struct atl_pool *usual = is_slow ? job->agent->backup_pool : job->agent->pool;
+    if (atl_pool_add(job->pool != NULL ? job->pool : usual, &job->pool_job, &err) == ATL_OK)
         return; /* the pool now owns the job */
     job->code = err.code;
     job->err = err;

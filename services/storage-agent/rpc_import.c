@@ -22,7 +22,7 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
     enum atl_code code = copy->driver->read_usage(copy->storage, &usage, err);
     if (code == ATL_OK)
         code = copy->driver->receive(copy->storage, scratch, err);
-    const struct storage_unpack unpack = {.format = copy->source_format,
+    const struct storage_unpack unpack = {.program = storage_format_to_text(copy->source_format),
                                           .from = copy->source,
                                           .to = scratch->fd,
                                           .free_bytes = usage.avail_bytes / 2, /* leave half for the volume */
@@ -83,6 +83,21 @@ static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *
     return storage_run(&run, err);
 }
 
+/* A conversion unpacks every cluster of a cloud image, which takes many seconds. A copy shares or streams
+ * them. */
+static enum atl_code fill_volume(struct storage_copy *copy, struct atl_error *err)
+{
+    if (copy->source_format != STORAGE_QCOW2 || copy->slot.volume.format != STORAGE_QCOW2 ||
+        copy->probed_name == NULL || !storage_source_is_trusted(copy->source) ||
+        !storage_source_is_plain_qcow2(copy->source))
+        return convert_image(copy, err);
+    struct storage_folder_copy control = {.cancel = &copy->cancel,
+                                          .progress = &copy->progress,
+                                          .total_bytes = storage_folder_copy_measure(copy->source),
+                                          .limit_bytes_s = copy->limit_bytes_s};
+    return storage_folder_copy_data(&control, copy->source, copy->slot.fd, err);
+}
+
 static enum atl_code measure_volume(struct storage_copy *copy, struct atl_error *err)
 {
     struct storage_image image = {0};
@@ -104,7 +119,7 @@ static void import_image(struct storage_copy *copy)
     if (code == ATL_OK)
         code = check_complete(copy, &copy->err);
     if (code == ATL_OK)
-        code = convert_image(copy, &copy->err);
+        code = fill_volume(copy, &copy->err);
     storage_close_fd(&copy->source);
     copy->driver->discard(copy->storage, &scratch);
     if (code == ATL_OK)

@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "archive.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "copy_job.h"
 #include "core/volume_chunk.h"
+#include "folder_tar.h"
 #include "rpc_replica.h"
 
 enum { MOVES_MAX = 16, ANSWER_MAX = 600, FOLDER_CHUNK = 1 << 16 /* pipe capacity */ };

@@ -3,7 +3,10 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "core/volume_chunk.h"
@@ -12,7 +15,7 @@
 #include "io/wait.h"
 #include "run.h"
 
-enum { HOLE_BYTES = 4096 };
+enum { HOLE_BYTES = 4096, MARK_SIZE = 64 };
 
 static enum atl_code read_sector(int fd, uint64_t offset, uint8_t ret_sector[STORAGE_SECTOR],
                                  struct atl_error *err)
@@ -56,6 +59,7 @@ enum atl_code storage_source_probe(int fd, const char *name, enum storage_format
 
 struct sink {
     const struct storage_unpack *unpack;
+    uint64_t input_bytes;
     uint64_t length;
     uint64_t written;
     atl_ns started_at;
@@ -85,6 +89,10 @@ static enum atl_code write_unpacked(const uint8_t *bytes, size_t size, void *use
             return code;
         sink->length += part;
     }
+    if (sink->unpack->on_progress != NULL) /* the program shares the position of its input */
+        sink->unpack->on_progress((double)lseek(sink->unpack->from, 0, SEEK_CUR) /
+                                      (double)(sink->input_bytes + 1),
+                                  sink->unpack->user);
     atl_ns delay = storage_volume_chunk_delay(sink->written, sink->unpack->limit_bytes_s,
                                               atl_clock_monotonic() - sink->started_at);
     (void)atl_wait_sleep(delay, sink->unpack->cancel); /* storage_run() notices a cancellation */
@@ -94,10 +102,12 @@ static enum atl_code write_unpacked(const uint8_t *bytes, size_t size, void *use
 /* The programs verify the checksums of their formats, and keep a hostile file out of this process. */
 enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct atl_error *err)
 {
-    atl_assert(storage_format_is_compressed(unpack->format));
-    struct sink sink = {.unpack = unpack, .started_at = atl_clock_monotonic()};
-    bool needs_bound = unpack->format == STORAGE_XZ || unpack->format == STORAGE_ZSTD;
-    const char *const argv[] = {storage_format_to_text(unpack->format), "-dc",
+    struct sink sink = {.unpack = unpack,
+                        .input_bytes = (uint64_t)lseek(unpack->from, 0, SEEK_END),
+                        .started_at = atl_clock_monotonic()};
+    bool needs_bound =
+        !unpack->packs && (strcmp(unpack->program, "xz") == 0 || strcmp(unpack->program, "zstd") == 0);
+    const char *const argv[] = {unpack->program, unpack->packs ? "-c" : "-dc",
                                 needs_bound ? "--memory=512MiB" : NULL, NULL};
     const struct storage_filter filter = {.input = unpack->from, .consume = write_unpacked, .user = &sink};
     const struct storage_run run = {.argv = argv, .filter = &filter, .cancel = unpack->cancel};
@@ -107,6 +117,47 @@ enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct 
     if (code == ATL_OK && ftruncate(unpack->to, (off_t)sink.length) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot unpack the image: %s", strerror(errno));
     return code;
+}
+
+/* --- trust --- */
+
+static const char trust_attribute[] = "user.atoll.published";
+
+/* The mark holds the size and the time of the file, so it does not cover what someone writes there later. */
+static void describe_state(int fd, char ret_mark[MARK_SIZE])
+{
+    struct stat st = {0};
+    (void)fstat(fd, &st); /* zeroes match no file */
+    (void)snprintf(ret_mark, MARK_SIZE, "%lld %lld.%09ld", (long long)st.st_size,
+                   (long long)st.st_mtim.tv_sec, st.st_mtim.tv_nsec);
+}
+
+void storage_source_trust(int fd)
+{
+    char mark[MARK_SIZE];
+    describe_state(fd, mark);
+    (void)fsetxattr(fd, trust_attribute, mark, strlen(mark), 0); /* without it, imports convert the image */
+}
+
+bool storage_source_is_trusted(int fd)
+{
+    char mark[MARK_SIZE] = "";
+    char state[MARK_SIZE];
+    describe_state(fd, state);
+    return fgetxattr(fd, trust_attribute, mark, sizeof mark - 1) > 0 && strcmp(mark, state) == 0;
+}
+
+bool storage_source_is_plain_qcow2(int fd)
+{
+    enum { VERSION_AT = 4, SNAPSHOTS_AT = 60, INCOMPATIBLE_AT = 72, AUTOCLEAR_AT = 88 };
+    static const uint8_t version_3[] = {0, 0, 0, 3};
+    static const uint8_t zeroes[8] = {0};
+    uint8_t head[STORAGE_SECTOR];
+    return read_sector(fd, 0, head, NULL) == ATL_OK &&
+           memcmp(head + VERSION_AT, version_3, sizeof version_3) == 0 &&
+           memcmp(head + SNAPSHOTS_AT, zeroes, sizeof(uint32_t)) == 0 &&
+           memcmp(head + INCOMPATIBLE_AT, zeroes, sizeof zeroes) == 0 &&
+           memcmp(head + AUTOCLEAR_AT, zeroes, sizeof zeroes) == 0;
 }
 
 /* --- guests' disks --- */

@@ -15,17 +15,29 @@ ATL_MUST_CHECK enum atl_code storage_source_probe(int fd, const char *name, enum
                                                   uint64_t *ret_size_bytes, struct atl_error *err);
 
 struct storage_unpack {
-    enum storage_format format; /* a compression format */
+    const char *program; /* "gzip", "xz" and so on */
+    bool packs;          /* compress instead */
     int from;
     int to;                 /* an empty file; zeroes become holes */
     uint64_t free_bytes;    /* maximum number of bytes to write */
     uint64_t limit_bytes_s; /* 0: no limit */
     const atomic_bool *cancel;
+    void (*on_progress)(double share, void *user); /* may be NULL */
+    void *user;
 };
 
 /* Errors: see storage_run(); ATL_E_LIMIT not enough space. */
 ATL_MUST_CHECK enum atl_code storage_source_unpack(const struct storage_unpack *unpack,
                                                    struct atl_error *err);
+
+/*
+ * A trusted image comes from a source that an administrator has named, and has its publisher's checksum. QEMU
+ * may use a plain copy of it. A file system without extended attributes has no such images.
+ */
+void storage_source_trust(int fd);
+bool storage_source_is_trusted(int fd);
+/* True for version 3 without snapshots, bitmaps and features that another QEMU could lack. */
+bool storage_source_is_plain_qcow2(int fd);
 
 /* Reads the first sector as the guest of a raw or qcow2 volume sees it. A sector that is unallocated or
  * compressed reads as zeroes. Errors: ATL_E_IO. */

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/image/v1/work.atl.h"
+#include "download/download.h"
 #include "io/log.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
@@ -9,26 +11,41 @@
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
 enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
-enum { CLONE_THREADS = 64, SNAPSHOT_THREADS = 64 };
+enum { CLONE_THREADS = 64, SNAPSHOT_THREADS = 64, FETCH_THREADS = 16, DOWNLOADS_MAX = 16 };
 
 /* Removing a volume must work when the disk is full. */
 static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
 
-static void on_task_change(const struct atl_task_info *info, void *user)
+/* A download lasts as long as its server likes, so it must not delay the other tasks. */
+static const char *const download_tasks[] = {"download", "ociregistrypull", "imageupdate", NULL};
+static const struct atl_task_lane lanes[] = {{download_tasks, DOWNLOADS_MAX}};
+
+static const struct atl_message *const secret_specs[] = {&atl_msg_image_v1_DownloadJob,
+                                                         &atl_msg_image_v1_UpdateJob, NULL};
+
+static const struct storage_driver *find_own_driver(const struct storage_job *job,
+                                                    const struct storage_definition *storage)
 {
-    struct storage_agent *agent = user;
-    if (agent->pusher != NULL)
-        storage_pusher_task(agent->pusher, info);
-    if (info->state == ATL_TASK_STOPPED && strcmp(info->parts.type, "imgcopy") != 0)
-        storage_sweeper_wake(agent->sweeper);
+    return !storage->disabled && storage_is_on_node(storage, job->agent->node)
+               ? storage_driver_find(storage->type_name)
+               : NULL;
+}
+
+static void sweep_downloads(struct storage_job *job)
+{
+    for (size_t i = 0; i < job->config.count; i++) {
+        const struct storage_driver *driver = find_own_driver(job, &job->config.storages[i]);
+        if (driver != NULL && driver->sweep_downloads != NULL)
+            driver->sweep_downloads(&job->config.storages[i]);
+    }
 }
 
 static void sweep_storages(struct storage_job *job)
 {
     for (size_t i = 0; i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];
-        const struct storage_driver *driver = storage_driver_find(storage->type_name);
-        if (driver != NULL && !storage->disabled && storage_is_on_node(storage, job->agent->node))
+        const struct storage_driver *driver = find_own_driver(job, storage);
+        if (driver != NULL)
             driver->sweep(storage);
     }
 }
@@ -38,18 +55,38 @@ static void on_sweep_done(struct storage_job *job)
     storage_job_free(job);
 }
 
+static void start_sweep(struct storage_agent *agent, void (*act)(struct storage_job *job))
+{
+    struct storage_job *job = storage_job_new(agent, NULL, NULL, NULL);
+    if (job == NULL)
+        return;
+    job->finish = on_sweep_done;
+    storage_job_submit(job, act);
+}
+
 /*
  * Runs once, when storage.cfg first becomes available. No request has been served yet, so all temporary files
  * are leftovers.
  */
 static void sweep_once(struct storage_agent *agent)
 {
-    struct storage_job *job = storage_job_new(agent, NULL, NULL, NULL);
     agent->swept = true;
-    if (job == NULL)
+    start_sweep(agent, sweep_storages);
+}
+
+static void on_task_change(const struct atl_task_info *info, void *user)
+{
+    struct storage_agent *agent = user;
+    const bool is_download =
+        strcmp(info->parts.type, "download") == 0 || strcmp(info->parts.type, "ociregistrypull") == 0;
+    if (agent->pusher != NULL)
+        storage_pusher_task(agent->pusher, info);
+    if (info->state != ATL_TASK_STOPPED)
         return;
-    job->finish = on_sweep_done;
-    storage_job_submit(job, sweep_storages);
+    if (is_download && strcmp(info->exit, "OK") != 0) /* the worker may have been killed */
+        start_sweep(agent, sweep_downloads);
+    else if (!is_download && strcmp(info->parts.type, "imgcopy") != 0)
+        storage_sweeper_wake(agent->sweeper);
 }
 
 static void on_cache_batch(void *user)
@@ -91,12 +128,17 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .state_dir = program->state_dir,
                                       .on_change = on_task_change,
                                       .urgent_types = urgent_tasks,
+                                      .lanes = lanes,
+                                      .lane_count = ATL_COUNT(lanes),
+                                      .shares_lanes = true,
+                                      .secret_specs = secret_specs,
                                       .user = agent};
     storage_driver_set_node(program->node);
     agent->tree_cache = atl_tree_cache_open(
-        agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg",
-                                          "priv/storage/", "corosync.conf", "nodes/", "jobs.cfg",
-                                          "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
+        agent->bus,
+        (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg", "priv/storage/",
+                              "corosync.conf", "nodes/", "jobs.cfg", "datacenter.cfg", STORAGE_SOURCES_FILE,
+                              "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){
@@ -107,6 +149,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->clone_pool = open_pool(agent, CLONE_THREADS, QUEUE_MAX);
     agent->snapshot_pool = open_pool(agent, SNAPSHOT_THREADS, QUEUE_MAX);
     agent->backup_pool = open_pool(agent, THREADS, QUEUE_MAX);
+    agent->fetch_pool = open_pool(agent, FETCH_THREADS, QUEUE_MAX);
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
@@ -125,6 +168,9 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_backups(agent);
     storage_serve_check(agent);
     storage_serve_remains(agent);
+    storage_serve_downloads(agent);
+    storage_serve_catalogue(agent);
+    storage_serve_sources(agent);
     return ATL_OK;
 }
 
@@ -149,6 +195,7 @@ void storage_stop(void *self)
      */
     (void)atl_pool_free(&agent->pool);
     (void)atl_pool_free(&agent->backup_pool);
+    (void)atl_pool_free(&agent->fetch_pool);
     storage_copies_stop(agent->copies);
     (void)atl_pool_free(&agent->copy_pool);
     (void)atl_pool_free(&agent->move_pool);

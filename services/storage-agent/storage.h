@@ -37,6 +37,7 @@ struct storage_agent {
     struct atl_pool *clone_pool;    /* for copies of volumes, drafts and rollbacks */
     struct atl_pool *snapshot_pool; /* for snapshots while a guest stands still */
     struct atl_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
+    struct atl_pool *fetch_pool;    /* for requests that wait for a web server or a registry */
     struct storage_uploads *uploads;
     struct storage_copies *copies;
     struct storage_pusher *pusher;
@@ -60,6 +61,7 @@ struct storage_job {
     void (*finish)(struct storage_job *job); /* in the loop, instead of storage_job_end(); may be NULL */
     void *extra;                             /* lives in the arena */
     bool is_slow;                            /* runs in the backup pool */
+    struct atl_pool *pool;                   /* runs there instead; may be NULL */
     enum atl_code code;
     struct atl_error err;
     struct atl_errors errors;
@@ -187,6 +189,15 @@ struct storage_target {
 ATL_MUST_CHECK enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg,
                                                  const char *storage, struct atl_arena *arena,
                                                  struct storage_target *ret_target, struct atl_error *err);
+
+/* Compares the checksum of a file. Errors: ATL_E_INVALID it differs. */
+ATL_MUST_CHECK enum atl_code storage_task_check_sum(struct atl_task *task, int fd, const char *algorithm_name,
+                                                    const char *checksum, struct atl_error *err);
+/* Returns the number of hexadecimal digits in a sum of "md5", "sha256" and so on; 0 for another name. */
+size_t storage_checksum_digits(const char *algorithm);
+/* Rejects an image that refers to other files on the node, before any program opens it. */
+ATL_MUST_CHECK enum atl_code storage_check_received(int fd, const struct storage_volume *volume,
+                                                    struct atl_error *err);
 
 /* Starts a task for the request's user. Errors: as atl_task_start(). */
 ATL_MUST_CHECK enum atl_code storage_task_begin(struct storage_agent *agent, struct atl_request *request,

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/job.pb-c.h"
 #include "backup/listing.h"
 #include "backup/server.h"
+#include "download/download.h"
 #include "source.h"
 #include "storage.h"
 
@@ -82,36 +83,40 @@ static enum atl_code digest_file(struct atl_task *task, int fd, EVP_MD_CTX *dige
     }
 }
 
-static enum atl_code check_sum(struct atl_task *task, int fd, const Atoll__Storage__V1__CopyJob *job,
-                               struct atl_error *err)
+size_t storage_checksum_digits(const char *algorithm)
+{
+    return algorithm_of(algorithm) != NULL ? 2 * (size_t)EVP_MD_get_size(algorithm_of(algorithm)) : 0;
+}
+
+enum atl_code storage_task_check_sum(struct atl_task *task, int fd, const char *algorithm_name,
+                                     const char *checksum, struct atl_error *err)
 {
     uint8_t sum[EVP_MAX_MD_SIZE];
     char text[2 * EVP_MAX_MD_SIZE + 1] = "";
     unsigned int length = 0;
-    const EVP_MD *algorithm = algorithm_of(job->checksum_algorithm);
+    const EVP_MD *algorithm = algorithm_of(algorithm_name);
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
     enum atl_code code = ATL_OK;
     atl_task_log(task, "calculating checksum...");
     if (digest == NULL || algorithm == NULL || EVP_DigestInit_ex(digest, algorithm, NULL) != 1)
         code = atl_fail(err, ATL_E_INVALID, "checksum-algorithm", "checksum algorithm '%s' is not available",
-                        job->checksum_algorithm);
+                        algorithm_name);
     if (code == ATL_OK)
-        code = digest_file(task, fd, digest, job->size_bytes, err);
+        code = digest_file(task, fd, digest, (uint64_t)lseek(fd, 0, SEEK_END), err);
     if (code == ATL_OK && EVP_DigestFinal_ex(digest, sum, &length) != 1)
         code = atl_fail(err, ATL_E_INTERNAL, NULL, "cannot compute the checksum");
     EVP_MD_CTX_free(digest);
     for (unsigned int i = 0; i < length; i++)
         (void)snprintf(text + (size_t)i * 2, 3, "%02x", sum[i]);
-    if (code == ATL_OK && strcasecmp(text, job->checksum) != 0)
+    if (code == ATL_OK && strcasecmp(text, checksum) != 0)
         code = atl_fail(err, ATL_E_INVALID, "checksum", "checksum mismatch: got '%s', expected '%s'", text,
-                        job->checksum);
+                        checksum);
     if (code == ATL_OK)
         atl_task_log(task, "OK, checksum verified");
     return code;
 }
 
-/* Rejects an image that refers to other files on the node, before any program opens it. */
-static enum atl_code check_image(int fd, const struct storage_volume *volume, struct atl_error *err)
+enum atl_code storage_check_received(int fd, const struct storage_volume *volume, struct atl_error *err)
 {
     enum storage_format format = STORAGE_RAW;
     uint64_t size_bytes = 0;
@@ -142,9 +147,9 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     if (code == ATL_OK)
         code = target.driver->resume(target.storage, &slot, err);
     if (code == ATL_OK && job->checksum != NULL)
-        code = check_sum(task, slot.fd, job, err);
+        code = storage_task_check_sum(task, slot.fd, job->checksum_algorithm, job->checksum, err);
     if (code == ATL_OK)
-        code = check_image(slot.fd, &slot.volume, err);
+        code = storage_check_received(slot.fd, &slot.volume, err);
     if (code == ATL_OK)
         code = target.driver->commit(target.storage, &slot, err);
     target.driver->discard(target.storage, &slot);
@@ -153,6 +158,10 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     return code;
 }
 
-const struct atl_task_type storage_task_types[] = {
-    {"imgdel", remove_volume}, {"imgcopy", copy_file}, {"prunebackups", storage_prune_task}};
+const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
+                                                   {"imgcopy", copy_file},
+                                                   {"prunebackups", storage_prune_task},
+                                                   {"download", storage_download_task},
+                                                   {"ociregistrypull", storage_download_task},
+                                                   {"imageupdate", storage_update_task}};
 const size_t storage_task_type_count = ATL_COUNT(storage_task_types);

@@ -15,7 +15,8 @@ from support.deploy import layout
 from support.paths import BUILD
 from support.skips import require_root
 
-LINKS = ("qm", "pct", "pvesh", "pvesm", "pveum", "pvecm", "pvesr", "ha-manager", "vzdump", "qmrestore", "pveversion")
+LINKS = ("qm", "pct", "pvesh", "pvesm", "pveum", "pvecm", "pvesr", "ha-manager", "vzdump", "qmrestore", "pveam",
+         "pveversion")
 
 
 def file_modes(base):

@@ -26,6 +26,7 @@ HA = ("services/ha-", "common/ha/")
 VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "core/hardware/", COMPUTE + "guest/", COMPUTE + "drivers/")
 CT = (COMPUTE + "ct/", COMPUTE + "core/ct/", COMPUTE + "guest/", COMPUTE + "drivers/lxc")
 MOVE = (COMPUTE + "move/", COMPUTE + "core/move/", "common/stream/")
+DOWNLOAD = (STORAGE + "download/", STORAGE + "core/download/")
 C_CODE = ("common/", "services/", "tools/simulate/")
 LONG = {
     "checks.analyzer_1": LongTest(500, C_CODE),
@@ -59,6 +60,9 @@ LONG = {
     "component.ct_debian": LongTest(150, CT),
     "component.ct_lifecycle": LongTest(80, (*CT, STORAGE)),
     "component.cut_uploads": LongTest(10, (GATEWAY + "upload.c", STORAGE)),
+    "component.downloads": LongTest(60, DOWNLOAD),
+    "component.launch": LongTest(150, (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/cli_launch.c")),
+    "component.registry": LongTest(30, DOWNLOAD),
     "component.events": LongTest(30, (CONFIG + "events/", GATEWAY + "events.c", "tools/subscribe-")),
     "component.file_restore": LongTest(130, (BACKUP + "mover/browse/", COMPUTE + "backup/file_")),
     "component.files": LongTest(20, ("common/pure/", "common/tree/")),

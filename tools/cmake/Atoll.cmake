@@ -72,6 +72,16 @@ function(atl_core name)
   set_tests_properties(purity.${name} PROPERTIES LABELS purity)
 endfunction()
 
+# atl_embed_text(SYMBOL FILE LIBRARY NAME): a library that has the file as the string SYMBOL.
+function(atl_embed_text symbol file)
+  cmake_parse_arguments(A "" "LIBRARY" "" ${ARGN})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} hex HEX)
+  string(REGEX REPLACE "(..)" "\\\\x\\1" escaped "${hex}")
+  file(CONFIGURE OUTPUT ${symbol}.c CONTENT "const char ${symbol}[] = \"@escaped@\";\n" @ONLY)
+  add_library(${A_LIBRARY} STATIC ${CMAKE_CURRENT_BINARY_DIR}/${symbol}.c)
+endfunction()
+
 # The programs of an installation, without the tests.
 add_custom_target(programs)
 

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "atoll/local/v1/local.atl.h"
+#include "atoll/lxc/v1/launch.atl.h"
+#include "atoll/qemu/v1/launch.atl.h"
 #include "core/cli_link.h"
 #include "pure/number.h"
 
@@ -291,6 +293,22 @@ static bool is_required(const struct atl_rpc *rpc, const char *name)
     return field != NULL && (field->flags & ATL_F_REQUIRED);
 }
 
+bool cli_is_launch(const struct atl_rpc *rpc)
+{
+    return rpc == &atl_rpc_qemu_v1_Launcher_Launch || rpc == &atl_rpc_lxc_v1_Launcher_Launch;
+}
+
+/* The commands of atoll.image take the required parameters that name things as arguments. */
+static size_t list_image_positionals(const struct atl_rpc *rpc, const char *names[CLI_POSITIONALS])
+{
+    static const char *const known[] = {"id", "storage", "image", "template", "reference", "url"};
+    size_t count = 0;
+    for (size_t i = 0; i < ATL_COUNT(known); i++)
+        if (is_required(rpc, known[i]))
+            names[count++] = known[i];
+    return count;
+}
+
 size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const char *names[CLI_POSITIONALS])
 {
     /* If the path has no positional parameters, these are positional when they are required. */
@@ -300,6 +318,13 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const
                                        "source", "file",        "destination",   "volume"};
     const char *path = rpc->path != NULL ? rpc->path : "";
     size_t count = 0;
+    if (cli_is_launch(rpc)) {
+        names[count++] = "image";
+        names[count++] = rpc == &atl_rpc_qemu_v1_Launcher_Launch ? "name" : "hostname";
+        return count;
+    }
+    if (strncmp(rpc->service->name, "atoll.image.", strlen("atoll.image.")) == 0)
+        return list_image_positionals(rpc, names);
     for (const char *at = path; (at = strchr(at, '{')) != NULL;) {
         const char *name = at + 1;
         size_t length = strcspn(name, "}");
@@ -504,7 +529,7 @@ static enum atl_code check_complete(struct reader *r)
         return ATL_OK;
     if (args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "a verb is required; see atoll %s --help", args->noun);
-    for (size_t i = r->positional_at; i < r->positionals; i++)
+    for (size_t i = r->positional_at; i < r->positionals && !cli_is_launch(args->command->rpc); i++)
         if (!was_given(args, r->positional[i]) && strcmp(r->positional[i], "node") == 0)
             return atl_fail(r->err, ATL_E_INVALID, "node", "which node? atoll %s %s NODE",
                             args->command->noun, args->command->verb);

@@ -246,10 +246,17 @@ static void print_cluster(json_object *rows, struct atl_buf *out)
 static void print_each(enum cli_form form, json_object *rows, struct atl_buf *out)
 {
     size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
+    if (form == CLI_FORM_PVEAM_LIST)
+        atl_buf_printf(out, "%-60s %s\n", "NAME", "SIZE");
     for (size_t i = 0; i < count; i++) {
         json_object *row = json_object_array_get_idx(rows, i);
         if (form == CLI_FORM_PENDING)
             print_pending(row, out);
+        else if (form == CLI_FORM_PVEAM_AVAILABLE)
+            atl_buf_printf(out, "%-15s %s\n", text_of(row, "section"), text_of(row, "template"));
+        else if (form == CLI_FORM_PVEAM_LIST)
+            atl_buf_printf(out, "%-60s %.2fMB\n", text_of(row, "volid"),
+                           json_object_get_double(json_object_object_get(row, "size")) / (1 << 20));
         else if (form == CLI_FORM_CHILDREN)
             atl_buf_printf(out, "%s        %s\n", text_of(row, "capabilities"), text_of(row, "name"));
         else

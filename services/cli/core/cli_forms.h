@@ -14,6 +14,8 @@ enum cli_form {
     CLI_FORM_PCT_LIST,
     CLI_FORM_PVESM_STATUS,
     CLI_FORM_PVESM_LIST,
+    CLI_FORM_PVEAM_AVAILABLE, /* "system          debian-13-standard_..." */
+    CLI_FORM_PVEAM_LIST,
     CLI_FORM_PVECM_NODES,
     CLI_FORM_PVECM_STATUS,
     CLI_FORM_HA_STATUS, /* "lrm n1 (active, ...)" */

@@ -16,6 +16,7 @@ static const struct {
     {"events", "follow the events of the cluster; keys of ZeroMQ subscribers"},
     {"hardware", "devices of a node, CPU models and machine types"},
     {"identity", "passwords (root on this node only)"},
+    {"image", "the catalogue of cloud images and templates; downloads"},
     {"leases", "DHCP leases (root on this node only)"},
     {"lxc", "containers (also: ct)"},
     {"metrics", "history, figures for monitoring, metric servers"},

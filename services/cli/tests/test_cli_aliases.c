@@ -130,6 +130,8 @@ static void guest_storage_and_user_commands_are_translated(void **state)
         {"qm help set", "help of qemu set"},
         {"qm disk --help", "list of commands"},
         {"pveversion", "node status"},
+        {"pveam available -section system", "image templates section=system"},
+        {"pveam download local a.tar.zst", "image download-template storage=local template=a.tar.zst"},
     };
     check_lines(cases, ATL_COUNT(cases));
 }

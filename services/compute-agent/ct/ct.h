@@ -2,6 +2,7 @@
 #ifndef COMPUTE_CT_CT_H
 #define COMPUTE_CT_CT_H
 
+#include "atoll/image/v1/work.pb-c.h"
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "compute.h"
 #include "core/ct/doc.h"
@@ -42,6 +43,10 @@ struct compute_ct_module {
     bool swept;                      /* the search for interrupted tasks has run */
 };
 
+/* Answers a request like Lxc.Create without `restore`. launch may be NULL. Both live as long as the request.
+ */
+void compute_ct_create_new(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__CreateRequest *in, Atoll__Image__V1__Launch *launch);
 /* Queries the driver and updates the list of running containers. NULL: not running. */
 struct compute_ct_guest *compute_ct_refresh_guest(struct compute_ct_module *module, uint32_t vmid);
 struct compute_ct_guest *compute_ct_find_guest(const struct compute_ct_module *module, uint32_t vmid);

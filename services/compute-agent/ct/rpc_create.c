@@ -33,7 +33,8 @@ struct create_op { /* lives in the request's arena */
     char *template_path;
     const char *stores[STORES_MAX];
     size_t store_count;
-    bool replaces; /* `force` names an existing container */
+    Atoll__Image__V1__Launch *launch; /* or NULL */
+    bool replaces;                    /* `force` names an existing container */
 };
 
 static const char *const audit_store[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -51,6 +52,7 @@ static Atoll__Lxc__V1__TaskSpec *build_spec(struct create_op *create_op)
                                                               atl_request_arena(create_op->request));
     spec->create = &create_op->create;
     spec->template_path = create_op->template_path;
+    spec->launch = create_op->launch;
     spec->keep = create_op->keep;
     spec->n_keep = create_op->keep_count;
     return spec;
@@ -193,8 +195,10 @@ static void query_storages(void *user)
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = create_op->create.vmid;
     create_op->template_path = path.volid[0] == '/' ? path.volid : NULL;
-    create_op->waiting = create_op->template_path != NULL ? 1 : 2;
-    if (create_op->template_path == NULL)
+    const bool is_awaited = create_op->launch != NULL && create_op->launch->download != NULL;
+    const bool needs_path = create_op->template_path == NULL && !is_awaited;
+    create_op->waiting = needs_path ? 2 : 1;
+    if (needs_path)
         (void)atl_bus_call(create_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
                            &options, on_template_reply, create_op);
     (void)atl_bus_call(create_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
@@ -373,17 +377,13 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     return code == ATL_OK ? compute_ct_compile(config, NULL, 0, &host_info, arena, &plan, err) : code;
 }
 
-void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_create_new(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__CreateRequest *in, Atoll__Image__V1__Launch *launch)
 {
-    const Atoll__Lxc__V1__CreateRequest *in = (const Atoll__Lxc__V1__CreateRequest *)input;
-    if (in->restore) {
-        compute_ct_hooks.start_restore(user, request, in);
-        return;
-    }
     struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);
-    *create_op = (struct create_op){.module = user, .request = request, .create = *in};
+    *create_op = (struct create_op){.module = module, .request = request, .create = *in, .launch = launch};
     enum atl_code code =
-        in->has_restore ? compute_ct_check_allocate(user, request, in, &create_op->error) : ATL_OK;
+        in->has_restore ? compute_ct_check_allocate(module, request, in, &create_op->error) : ATL_OK;
     if (code == ATL_OK)
         code = check_id_free(create_op, &create_op->error);
     if (code == ATL_OK)
@@ -397,4 +397,13 @@ void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *
                                        create_op->create.config->hookscript, query_storages, create_op);
     else
         fail_request(create_op);
+}
+
+void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Lxc__V1__CreateRequest *in = (const Atoll__Lxc__V1__CreateRequest *)input;
+    if (in->restore)
+        compute_ct_hooks.start_restore(user, request, in);
+    else
+        compute_ct_create_new(user, request, in, NULL);
 }

@@ -13,6 +13,7 @@
 #include "ct/task.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
+#include "guest/task_launch.h"
 #include "guest/task_volumes.h"
 #include "io/loop.h"
 #include "io/random.h"
@@ -26,6 +27,7 @@ struct create_op {
     uint32_t root_id;                 /* owner of the next volume */
     const char *created[VOLUMES_MAX]; /* ids of new volumes, to be freed when the creation fails */
     size_t created_count;
+    char *template_path;        /* of a template that the task has downloaded */
     bool in_use;                /* the file may name the new volumes */
     Atoll__Lxc__V1__Mount root; /* the root volume */
 };
@@ -188,7 +190,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     ATL_BUF_AT_EXIT struct atl_buf report = {0};
     pb_lxc_mount_set_slot(&create_op->root, "rootfs");
     create_op->root.has_image = true;
-    spec.archive = worker->spec->template_path;
+    spec.archive = create_op->template_path != NULL ? create_op->template_path : worker->spec->template_path;
     spec.arch = create_op->config->arch;
     pb_lxc_unpack_spec_set_ignore_errors(&spec, create->ignore_unpack_errors);
     pb_lxc_unpack_spec_set_limit_kib_s(&spec, compute_ct_bandwidth_limit(create->bwlimit));
@@ -254,10 +256,28 @@ enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, stru
     return code;
 }
 
+static enum atl_code download_template(struct create_op *create_op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    const Atoll__Image__V1__Launch *launch = worker->spec->launch;
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (launch == NULL || launch->download == NULL)
+        return ATL_OK;
+    enum atl_code code = compute_guest_download_image(worker->task, launch, err);
+    if (code == ATL_OK)
+        code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path,
+                                         launch->download->volid, &info, err);
+    if (code == ATL_OK)
+        create_op->template_path = info->path;
+    return code;
+}
+
 static enum atl_code create_container(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
-    enum atl_code code = fill_container(create_op, err);
+    enum atl_code code = download_template(create_op, err);
+    if (code == ATL_OK)
+        code = fill_container(create_op, err);
     if (code != ATL_OK)
         return code;
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);

@@ -236,17 +236,14 @@ static void check_storages(void *user)
         reserve_and_start(create_op);
 }
 
-void compute_vm_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_create_new(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__CreateRequest *in, Atoll__Image__V1__Launch *launch)
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct create_op *create_op = atl_arena_new(arena, struct create_op);
-    create_op->qemu = user;
+    create_op->qemu = qemu;
     create_op->request = request;
-    create_op->in = (const Atoll__Qemu__V1__CreateRequest *)input;
-    if (create_op->in->archive != NULL) {
-        compute_vm_hooks.restore(user, request, create_op->in);
-        return;
-    }
+    create_op->in = in;
     create_op->errors = atl_arena_new(arena, struct atl_errors);
     create_op->config = create_op->in->config;
     if (create_op->config == NULL) {
@@ -260,6 +257,7 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
     compute_vm_normalize_tags(create_op->qemu, create_op->config, arena);
     compute_vm_fill_macs(create_op->qemu, create_op->config, arena);
     create_op->spec->config = create_op->config;
+    create_op->spec->launch = launch;
     create_op->spec->lock = create_op->in->lock;
     create_op->spec->has_start = create_op->in->has_start && create_op->in->start;
     create_op->spec->start = create_op->spec->has_start;
@@ -271,7 +269,17 @@ void compute_vm_create(struct atl_request *request, const ProtobufCMessage *inpu
                          "storage: has no effect: each drive names its storage, as in scsi0=local:32");
     if (create_op->in->bwlimit > 0)
         atl_request_warn(request, "bwlimit: has no effect: only the bwlimit of the storage limits an import");
-    compute_vm_look_up_volumes(create_op->qemu, request, create_op->config, check_storages, create_op);
+    const char *awaited = launch != NULL && launch->download != NULL ? launch->download->volid : NULL;
+    compute_vm_look_up_other_volumes(qemu, request, create_op->config, awaited, check_storages, create_op);
+}
+
+void compute_vm_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Qemu__V1__CreateRequest *in = (const Atoll__Qemu__V1__CreateRequest *)input;
+    if (in->archive != NULL)
+        compute_vm_hooks.restore(user, request, in);
+    else
+        compute_vm_create_new(user, request, in, NULL);
 }
 
 /* --- delete, resize --- */

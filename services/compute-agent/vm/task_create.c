@@ -5,14 +5,16 @@
 #include <unistd.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
-#include "atoll/storage/v1/volume.atl.h"
+#include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "guest/purge.h"
+#include "guest/task_launch.h"
 #include "guest/task_volumes.h"
 #include "io/process.h"
 #include "io/random.h"
 #include "pure/buf.h"
+#include "pure/number.h"
 #include "vm/hooks.h"
 #include "vm/task.h"
 
@@ -75,6 +77,33 @@ static enum atl_code make_base_volumes(struct compute_vm_task *worker,
     return ATL_OK;
 }
 
+/* A cloud image is small, and fills its disk at the first boot. */
+static enum atl_code grow_launched_disk(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const Atoll__Image__V1__Launch *launch = worker->spec->launch;
+    size_t count = 0;
+    const struct compute_drive *drives =
+        compute_drives_and_state(worker->file.main->config, &worker->arena, &count);
+    for (size_t i = 0; launch != NULL && launch->drive != NULL && i < count; i++) {
+        Atoll__Qemu__V1__Drive *drive = drives[i].drive;
+        Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+        const ProtobufCMessage *output = NULL;
+        uint64_t size_bytes = 0;
+        if (strcmp(drives[i].name, launch->drive) != 0 || !atl_size_from_text(drive->size, &size_bytes) ||
+            size_bytes >= launch->disk_bytes)
+            continue;
+        request.volid = drive->file;
+        request.size_bytes = launch->disk_bytes;
+        enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
+                                           &worker->arena, &output, err);
+        if (code != ATL_OK)
+            return code;
+        drive->size = atl_arena_alloc(&worker->arena, ATL_NUMBER_MAX);
+        (void)atl_size_to_text(((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes, drive->size);
+    }
+    return ATL_OK;
+}
+
 /* Creates the volumes, fills in defaults and replaces the reservation with the real configuration. */
 static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
                                  struct atl_error *err)
@@ -87,7 +116,11 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     worker->file = file;
     compute_vm_log_ignored(worker, file.main->config);
     compute_vm_pin_machine(worker, file.main->config, NULL);
-    enum atl_code code = compute_vm_create_volumes(worker, file.main->config, created, err);
+    enum atl_code code = compute_guest_download_image(worker->task, worker->spec->launch, err);
+    if (code == ATL_OK)
+        code = compute_vm_create_volumes(worker, file.main->config, created, err);
+    if (code == ATL_OK)
+        code = grow_launched_disk(worker, err);
     if (code == ATL_OK && file.main->config->template_)
         code = make_base_volumes(worker, created, err);
     if (code == ATL_OK)

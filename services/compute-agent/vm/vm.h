@@ -2,6 +2,7 @@
 #ifndef COMPUTE_VM_VM_H
 #define COMPUTE_VM_VM_H
 
+#include "atoll/image/v1/work.pb-c.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "atoll/qemu/v1/work.pb-c.h"
 #include "compute.h"
@@ -57,6 +58,14 @@ void compute_vm_store_samples(const struct compute_sample *samples, size_t count
  */
 void compute_vm_refresh_state(struct compute_vm_module *qemu, struct atl_request *request,
                               const ProtobufCMessage *input, uint32_t vmid, atl_handler_fn *then);
+/* Answers a request like Qemu.Create without `archive`. launch may be NULL. Both live as long as the request.
+ */
+void compute_vm_create_new(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__CreateRequest *in, Atoll__Image__V1__Launch *launch);
+/* Like compute_vm_look_up_volumes(), but skips the volume `awaited`, which may be NULL. */
+void compute_vm_look_up_other_volumes(struct compute_vm_module *qemu, struct atl_request *request,
+                                      Atoll__Qemu__V1__Config *set, const char *awaited,
+                                      void (*then)(void *user), void *user);
 /* Parses the guest's cached file into the arena. ret_text may be NULL. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code compute_vm_load_config(const struct compute_vm_module *qemu, uint32_t vmid,
                                                     struct atl_arena *arena, struct compute_file *ret_file,

@@ -14,6 +14,7 @@ struct lookup { /* lives in the arena of the request */
     const struct compute_drive *attached; /* before the change */
     size_t attached_count;
     const char *hookscript; /* before the change */
+    const char *awaited;    /* a volume that the task downloads, or NULL */
     size_t at;
     void (*then)(void *user);
     void *user;
@@ -103,6 +104,7 @@ static void look_up_next(struct lookup *lookup)
         char storage[101];
         path.volid = compute_drive_is_new(drive, &fresh) ? drive->import_from : drive->file;
         if (!compute_volume_storage(path.volid, storage, sizeof storage) ||
+            (lookup->awaited != NULL && strcmp(path.volid, lookup->awaited) == 0) ||
             reuse_size(lookup, &lookup->drives[lookup->at]))
             continue;
         (void)atl_bus_call(lookup->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base, &options,
@@ -133,4 +135,15 @@ void compute_vm_look_up_volumes(struct compute_vm_module *qemu, struct atl_reque
                                 Atoll__Qemu__V1__Config *set, void (*then)(void *user), void *user)
 {
     compute_vm_look_up_changed_volumes(qemu, request, NULL, set, then, user);
+}
+
+void compute_vm_look_up_other_volumes(struct compute_vm_module *qemu, struct atl_request *request,
+                                      Atoll__Qemu__V1__Config *set, const char *awaited,
+                                      void (*then)(void *user), void *user)
+{
+    struct lookup *lookup = atl_arena_new(atl_request_arena(request), struct lookup);
+    *lookup = (struct lookup){
+        .qemu = qemu, .request = request, .set = set, .awaited = awaited, .then = then, .user = user};
+    lookup->drives = compute_drives_and_state(set, atl_request_arena(request), &lookup->count);
+    look_up_next(lookup);
 }

@@ -62,6 +62,14 @@ enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name
  */
 ATL_MUST_CHECK enum atl_code dir_remove_tree(int fd, const char *name, struct atl_error *err);
 
+/* Removes a temporary file or folder. Skips a locked file, which a task worker is still using. */
+void dir_remove_leftover(int folder, const char *name);
+
+/* Driver functions in dir_download.c. */
+enum atl_code dir_begin_download(const struct storage_definition *storage, struct storage_slot *ret_slot,
+                                 struct atl_error *err);
+void dir_sweep_downloads(const struct storage_definition *storage);
+
 /* Driver functions in dir_create.c and dir_remove.c. */
 enum atl_code dir_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
                         const struct storage_fs_options *fs, struct storage_volume *ret_volume,

@@ -237,8 +237,7 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
     return ATL_OK;
 }
 
-/* Skips locked files, which a task worker is still using. */
-static void remove_leftover(int folder, const char *name)
+void dir_remove_leftover(int folder, const char *name)
 {
     struct stat st;
     ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -262,7 +261,7 @@ static void sweep_folder(int folder)
             if (dir_temporary_ours(target))
                 (void)unlinkat(folder, entry->d_name, 0);
         } else if (dir_temporary_ours(entry->d_name)) {
-            remove_leftover(folder, entry->d_name);
+            dir_remove_leftover(folder, entry->d_name);
         }
     }
     if (stream != NULL)

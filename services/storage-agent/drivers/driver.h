@@ -122,6 +122,10 @@ struct storage_driver {
     /* Reopens a received file in a task worker and locks it against sweep(). Errors: ATL_E_ABSENT. */
     enum atl_code (*resume)(const struct storage_definition *storage, struct storage_slot *slot,
                             struct atl_error *err);
+    /* Like receive(), in a task worker. sweep_downloads() removes such a file once its worker is dead. */
+    enum atl_code (*begin_download)(const struct storage_definition *storage, struct storage_slot *ret_slot,
+                                    struct atl_error *err);
+    void (*sweep_downloads)(const struct storage_definition *storage);
     /*
      * Syncs the data, publishes it as slot->volume and closes the slot. For a received file, set slot->volume
      * first; it replaces an existing volume. After a failure, call discard().

@@ -106,6 +106,10 @@ void compute_disk_limits(const Atoll__Qemu__V1__Drive *drive,
 
 /* QEMU's name of the machine type, without suffixes such as "+pve0". */
 const char *compute_machine_type(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
+/* Return a static name: the newest level, such as "x86-64-v3", that a host can run, and the older of two
+ * levels. */
+const char *compute_cpu_host_level(const char *cpuinfo, struct atl_arena *arena);
+const char *compute_cpu_lower_level(const char *one, const char *other);
 /* True for the models that every node has, such as "host" and "x86-64-v3". */
 bool compute_cpu_is_generic(const char *model);
 /* QEMU's option for a model that libvirt does not know, followed by a space; otherwise "". */

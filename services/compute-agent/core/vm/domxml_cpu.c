@@ -28,6 +28,40 @@ static const struct cpu_level *cpu_level(const char *type)
     return NULL;
 }
 
+/* /proc/cpuinfo writes sse4_1 for sse4.1. */
+static bool has_flags(const char *present, const char *needed, struct atl_arena *arena)
+{
+    char *rest = atl_arena_strdup(arena, needed);
+    for (char *flag = strsep(&rest, ","); flag != NULL; flag = strsep(&rest, ",")) {
+        char *dot = strchr(flag, '.');
+        if (dot != NULL)
+            *dot = '_';
+        if (strstr(present, atl_arena_format(arena, " %s ", flag)) == NULL)
+            return false;
+    }
+    return true;
+}
+
+const char *compute_cpu_host_level(const char *cpuinfo, struct atl_arena *arena)
+{
+    const char *line = strstr(cpuinfo, "\nflags");
+    const char *flags =
+        line != NULL ? atl_arena_format(arena, "%.*s ", (int)strcspn(line + 1, "\n"), line + 1) : "";
+    const char *best = "kvm64";
+    for (size_t i = 0; i < ATL_COUNT(cpu_levels) && has_flags(flags, cpu_levels[i].flags, arena); i++)
+        best = cpu_levels[i].name;
+    return best;
+}
+
+const char *compute_cpu_lower_level(const char *one, const char *other)
+{
+    const struct cpu_level *first = cpu_level(one);
+    const struct cpu_level *second = cpu_level(other);
+    if (first == NULL || second == NULL)
+        return "kvm64";
+    return (first < second ? first : second)->name;
+}
+
 static void cpu_feature(struct compute_xml *xml, const char *policy, const char *name, size_t length)
 {
     char word[64];

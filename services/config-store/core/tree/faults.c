@@ -19,6 +19,7 @@ static const struct {
     {"user.cfg", "/access", "Sys.Audit"},   {"domains.cfg", "/access/realm", "Sys.Audit"},
     {"ha/resources.cfg", "/", "Sys.Audit"}, {"ha/rules.cfg", "/", "Sys.Audit"},
     {"ha/groups.cfg", "/", "Sys.Audit"},    {"ha/fence.cfg", "/", "Sys.Audit"},
+    {"images.cfg", "/", "Sys.Audit"},
 };
 
 struct lines {

@@ -1,0 +1,265 @@
+/*
+ * The methods that launch a guest. A launch asks storage-agent for the image and the other nodes for their
+ * processors, applies the preset, and then is an ordinary creation with all its checks. The create task waits
+ * for the download (guest/task_launch.h).
+ */
+#include <string.h>
+
+#include "atoll/image/v1/catalogue.msg.h"
+#include "atoll/image/v1/work.msg.h"
+#include "atoll/lxc/v1/launch.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/qemu/v1/launch.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "core/launch/preset.h"
+#include "core/vm/domxml.h"
+#include "ct/ct.h"
+#include "launch/launch.h"
+#include "task/request.h"
+#include "vm/vm.h"
+
+#define CPU_TIMEOUT ATL_SECOND
+
+static const char safe_cpu[] = "x86-64-v2-AES"; /* assumed for a node that does not answer */
+
+struct launch_op { /* lives in the arena of the request */
+    struct compute_agent *compute;
+    struct atl_request *request;
+    const ProtobufCMessage *input;
+    struct compute_launch_facts facts;
+    const Atoll__Image__V1__Resolved *resolved;
+    struct atl_error error;
+    size_t waiting;
+};
+
+struct cpu_call {
+    struct launch_op *op;
+    const char *node;
+};
+
+/* --- the creation --- */
+
+static Atoll__Image__V1__Launch *describe_launch(const struct launch_op *op,
+                                                 const struct compute_launch_plan *plan)
+{
+    Atoll__Image__V1__Launch *launch = pb_image_launch_new(atl_request_arena(op->request));
+    launch->download = op->resolved->download;
+    pb_image_launch_set_user(launch, atl_task_owner(op->request));
+    if (op->facts.disk_image != NULL) {
+        pb_image_launch_set_drive(launch, plan->drive);
+        pb_image_launch_set_disk_bytes(launch, (uint64_t)plan->disk_gib << 30);
+    }
+    return launch;
+}
+
+static enum atl_code apply_preset(struct launch_op *op, const ProtobufCMessage *given,
+                                  struct compute_launch_plan *ret_plan)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    return compute_preset_apply(compute_presets_read(compute_presets_text, arena), &op->facts, given, arena,
+                                ret_plan, &op->error);
+}
+
+static enum atl_code create_vm(struct launch_op *op)
+{
+    const Atoll__Qemu__V1__LaunchRequest *in = (const void *)op->input;
+    Atoll__Qemu__V1__CreateRequest *create = pb_qemu_create_request_new(atl_request_arena(op->request));
+    const bool is_iso = op->resolved->content != NULL && strcmp(op->resolved->content, "iso") == 0;
+    struct compute_launch_plan plan;
+    op->facts.iso = is_iso ? op->resolved->volid : NULL;
+    op->facts.disk_image = is_iso ? NULL : op->resolved->volid;
+    if (apply_preset(op, in->config != NULL ? &in->config->base : NULL, &plan) != ATL_OK)
+        return op->error.code;
+    create->node = in->node;
+    create->vmid = in->vmid;
+    create->pool = in->pool;
+    create->config = (Atoll__Qemu__V1__Config *)plan.config;
+    pb_qemu_create_request_set_start(create, (!in->has_start && !create->config->template_) || in->start);
+    pb_qemu_create_request_set_ha_managed(create, in->ha_managed);
+    compute_vm_create_new(compute_module_state(op->compute, &compute_vm_module), op->request, create,
+                          describe_launch(op, &plan));
+    return ATL_OK;
+}
+
+static enum atl_code create_container(struct launch_op *op)
+{
+    const Atoll__Lxc__V1__LaunchRequest *in = (const void *)op->input;
+    Atoll__Lxc__V1__CreateRequest *create = pb_lxc_create_request_new(atl_request_arena(op->request));
+    struct compute_launch_plan plan;
+    if (apply_preset(op, in->config != NULL ? &in->config->base : NULL, &plan) != ATL_OK)
+        return op->error.code;
+    create->node = in->node;
+    create->vmid = in->vmid;
+    create->pool = in->pool;
+    create->ostemplate = op->resolved->volid;
+    create->storage = op->resolved->storage;
+    create->password = in->password;
+    create->ssh_public_keys = in->ssh_public_keys;
+    create->config = (Atoll__Lxc__V1__Config *)plan.config;
+    pb_lxc_create_request_set_start(create, !in->has_start || in->start);
+    pb_lxc_create_request_set_ha_managed(create, in->ha_managed);
+    compute_ct_create_new(compute_module_state(op->compute, &compute_ct_module), op->request, create,
+                          describe_launch(op, &plan));
+    return ATL_OK;
+}
+
+static void finish_call(struct launch_op *op)
+{
+    if (--op->waiting > 0)
+        return;
+    if (op->error.code == ATL_OK) {
+        op->facts.preset = op->facts.preset != NULL ? op->facts.preset : op->resolved->preset;
+        op->facts.storage = op->resolved->storage;
+        op->facts.format = op->resolved->format;
+        op->facts.user = op->resolved->user;
+        if ((strcmp(op->facts.kind, "vm") == 0 ? create_vm(op) : create_container(op)) == ATL_OK)
+            return;
+    }
+    atl_request_fail(op->request, &op->error, NULL);
+}
+
+/* --- the image --- */
+
+static void on_resolved(const struct atl_reply *reply, void *user)
+{
+    struct launch_op *op = user;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    if (reply->code == ATL_OK) {
+        uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(reply->output));
+        const size_t size = protobuf_c_message_pack(reply->output, packed);
+        op->resolved = (const void *)atl_unpack(&atl_msg_image_v1_Resolved, packed, size, arena);
+    } else {
+        op->error = reply->error;
+    }
+    finish_call(op);
+}
+
+static struct launch_op *begin_launch(struct compute_agent *compute, struct atl_request *request,
+                                      const ProtobufCMessage *input,
+                                      Atoll__Image__V1__ResolveRequest *resolve,
+                                      const struct compute_launch_facts *facts)
+{
+    struct launch_op *op = atl_arena_new(atl_request_arena(request), struct launch_op);
+    struct atl_call_options options = {0};
+    *op = (struct launch_op){
+        .compute = compute, .request = request, .input = input, .facts = *facts, .waiting = 1};
+    if (op->facts.bridge == NULL)
+        op->facts.bridge = "vmbr0";
+    pb_image_resolve_request_set_kind(resolve, facts->kind);
+    options.assertion = atl_request_assertion(request, &options.assertion_size);
+    (void)atl_bus_call(compute->bus, &atl_rpc_image_v1_Catalogue_Resolve, &resolve->base, &options,
+                       on_resolved, op);
+    return op;
+}
+
+/* --- the processor --- */
+
+static const char *own_cpu_level(const struct compute_agent *compute, struct atl_arena *arena)
+{
+    const struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
+    if (qemu->accel != NULL && strcmp(qemu->accel, "tcg") == 0)
+        return "x86-64-v3"; /* the emulator has no AVX-512 */
+    const char *level = compute_cpu_host_level(compute_read_optional_file("/proc/cpuinfo", arena), arena);
+    return qemu->accel == NULL ? compute_cpu_lower_level(level, "x86-64-v3") : level;
+}
+
+static void handle_cpu_level(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    Atoll__Qemu__V1__CpuLevel reply = pb_qemu_cpu_level();
+    (void)input;
+    pb_qemu_cpu_level_set_model(&reply, own_cpu_level(user, atl_request_arena(request)));
+    atl_request_reply(request, &reply.base);
+}
+
+static void on_cpu_level(const struct atl_reply *reply, void *user)
+{
+    const struct cpu_call *call = user;
+    const bool is_known = reply->code == ATL_OK;
+    if (!is_known)
+        atl_request_warn(call->op->request,
+                         "cpu: node '%s' does not tell its processor, so the model is at most %s", call->node,
+                         safe_cpu);
+    call->op->facts.cpu = compute_cpu_lower_level(
+        call->op->facts.cpu, is_known ? ((const Atoll__Qemu__V1__CpuLevel *)reply->output)->model : safe_cpu);
+    finish_call(call->op);
+}
+
+static void ask_cpu_levels(struct launch_op *op)
+{
+    const struct atl_directory *directory = op->compute->program->directory;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const Atoll__Qemu__V1__CpuLevelRequest question = pb_qemu_cpu_level_request();
+    op->facts.cpu = own_cpu_level(op->compute, arena);
+    for (size_t i = 0; i < atl_directory_count(directory); i++) {
+        const struct atl_directory_node *node = atl_directory_at(directory, i);
+        if (node->associate || strcmp(node->node, op->compute->options.node) == 0)
+            continue;
+        struct cpu_call *call = atl_arena_new(arena, struct cpu_call);
+        *call = (struct cpu_call){op, atl_arena_strdup(arena, node->node)};
+        op->waiting++;
+        (void)atl_bus_call(op->compute->bus, &atl_rpc_qemu_v1_Launcher_GetCpuLevel, &question.base,
+                           &(const struct atl_call_options){.node = call->node, .deadline = CPU_TIMEOUT},
+                           on_cpu_level, call);
+    }
+}
+
+/* --- the methods --- */
+
+static void handle_launch_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Qemu__V1__LaunchRequest *in = (const void *)input;
+    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    const struct compute_launch_facts facts = {.kind = "vm",
+                                               .preset = in->preset,
+                                               .bridge = in->bridge,
+                                               .drivers = in->drivers,
+                                               .disk_gib = in->disk_size};
+    resolve.image = in->image;
+    resolve.storage = in->storage;
+    resolve.image_storage = in->image_storage;
+    struct launch_op *op = begin_launch(user, request, input, &resolve, &facts);
+    if (in->config == NULL || !atl_message_given(&atl_msg_qemu_v1_Config, &in->config->base, "cpu"))
+        ask_cpu_levels(op);
+}
+
+static void handle_launch_container(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Lxc__V1__LaunchRequest *in = (const void *)input;
+    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    const struct compute_launch_facts facts = {.kind = "ct",
+                                               .preset = in->preset,
+                                               .bridge = in->bridge,
+                                               .has_password = in->password != NULL,
+                                               .disk_gib = in->disk_size};
+    resolve.image = in->image;
+    resolve.storage = in->storage;
+    resolve.image_storage = in->image_storage;
+    (void)begin_launch(user, request, input, &resolve, &facts);
+}
+
+static void handle_presets(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    (void)user;
+    atl_request_reply(request, &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
+}
+
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    static const struct atl_handler of_vms[] = {
+        {"Launch", handle_launch_vm}, {"ListPresets", handle_presets}, {"GetCpuLevel", handle_cpu_level}};
+    static const struct atl_handler of_containers[] = {{"Launch", handle_launch_container}};
+    (void)err;
+    atl_bus_serve(compute->bus, &atl_svc_qemu_v1_Launcher, of_vms, ATL_COUNT(of_vms), compute);
+    atl_bus_serve(compute->bus, &atl_svc_lxc_v1_Launcher, of_containers, ATL_COUNT(of_containers), compute);
+    *ret_self = compute;
+    return ATL_OK;
+}
+
+static void module_close(void *self)
+{
+    (void)self;
+}
+
+const struct compute_module compute_launch_module = {
+    .name = "launch", .open = module_open, .close = module_close};

@@ -1,0 +1,23 @@
+/* Decides whether a download may connect to an address. */
+#ifndef STORAGE_CORE_DOWNLOAD_ADDRESS_H
+#define STORAGE_CORE_DOWNLOAD_ADDRESS_H
+
+#include "pure/error.h"
+
+/* An IPv6 address. An IPv4 address is mapped: ::ffff:a.b.c.d. */
+struct storage_address {
+    uint8_t bytes[16];
+};
+
+bool storage_address_from_text(const char *text, struct storage_address *ret_address);
+
+/*
+ * Public addresses are allowed. Loopback, link-local, private and reserved addresses, and those of the node
+ * itself, must be in `allow`, the option download-allow (NULL: empty). Its word "private" stands for the
+ * private networks, without the node's own addresses.
+ * Errors: ATL_E_DENIED, with the command that allows the address.
+ */
+ATL_MUST_CHECK enum atl_code storage_address_check(const char *address, bool is_own, const char *allow,
+                                                   struct atl_error *err);
+
+#endif

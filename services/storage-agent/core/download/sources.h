@@ -1,0 +1,50 @@
+/* The sources of the image catalogue: the built-in ones, and the file images.cfg. Results live in the arena.
+ */
+#ifndef STORAGE_CORE_DOWNLOAD_SOURCES_H
+#define STORAGE_CORE_DOWNLOAD_SOURCES_H
+
+#include "atoll/image/v1/catalogue.pb-c.h"
+#include "pure/codec.h"
+#include "pure/digest.h"
+
+#define STORAGE_SOURCES_FILE "images.cfg"
+
+enum { STORAGE_SOURCES_MAX = 256 };
+
+struct storage_sources {
+    /* The administrator's sources come first. A section with the id of a built-in source changes its
+     * settings. */
+    Atoll__Image__V1__SourceRow **rows;
+    size_t count;
+    struct atl_section *sections; /* of images.cfg; message: Source */
+    size_t section_count;
+    char *digest;
+};
+
+/* Leaves out a section that is not valid. Errors: ATL_E_INVALID images.cfg is not text. */
+ATL_MUST_CHECK enum atl_code storage_sources_read(const char *builtin, const char *text, size_t length,
+                                                  struct atl_arena *arena,
+                                                  struct storage_sources *ret_sources, struct atl_error *err);
+
+/* Returns the source with this id, or NULL. */
+Atoll__Image__V1__SourceRow *storage_sources_find(const struct storage_sources *sources, const char *id);
+/* True if the source has this type, has a URL and is not disabled. */
+bool storage_source_offers(const Atoll__Image__V1__SourceRow *source, const char *type);
+
+/*
+ * These append the new text of images.cfg.
+ * Errors: ATL_E_INVALID; ATL_E_EXISTS; ATL_E_ABSENT; ATL_E_CONFLICT another digest; ATL_E_LIMIT.
+ */
+ATL_MUST_CHECK enum atl_code storage_sources_add(const struct storage_sources *sources,
+                                                 const Atoll__Image__V1__CreateSourceRequest *request,
+                                                 struct atl_arena *arena, struct atl_buf *out,
+                                                 struct atl_error *err);
+ATL_MUST_CHECK enum atl_code storage_sources_change(const struct storage_sources *sources,
+                                                    const Atoll__Image__V1__UpdateSourceRequest *request,
+                                                    struct atl_arena *arena, struct atl_buf *out,
+                                                    struct atl_error *err);
+ATL_MUST_CHECK enum atl_code storage_sources_remove(const struct storage_sources *sources, const char *id,
+                                                    struct atl_arena *arena, struct atl_buf *out,
+                                                    struct atl_error *err);
+
+#endif

@@ -1,0 +1,100 @@
+/* Methods that show and change the sources of the catalogue. */
+#include "atoll/image/v1/catalogue.msg.h"
+#include "atoll/task/v1/common.msg.h"
+#include "download/download.h"
+#include "tree/cache_text.h"
+
+static enum atl_code read_sources(struct storage_agent *agent, struct atl_request *request,
+                                  struct storage_sources *ret_sources, struct atl_error *err)
+{
+    if (!atl_tree_cache_ready(agent->tree_cache))
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
+                        "the storage-agent is waiting for config-store, try again");
+    return storage_read_sources(agent, atl_request_arena(request), ret_sources, err);
+}
+
+static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_agent *agent = user;
+    Atoll__Image__V1__ListSourcesReply reply = pb_image_list_sources_reply();
+    struct storage_sources sources = {0};
+    struct atl_error error = {0};
+    (void)input;
+    if (read_sources(agent, request, &sources, &error) != ATL_OK) {
+        atl_request_fail(request, &error, NULL);
+        return;
+    }
+    reply.entry = sources.rows;
+    reply.n_entry = sources.count;
+    atl_tree_cache_warn(atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCES_FILE), request);
+    atl_request_reply(request, &reply.base);
+}
+
+static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const char *id = ((const Atoll__Image__V1__SourceRequest *)input)->id;
+    struct storage_sources sources = {0};
+    struct atl_error error = {0};
+    const bool is_read = read_sources(user, request, &sources, &error) == ATL_OK;
+    const Atoll__Image__V1__SourceRow *row = is_read ? storage_sources_find(&sources, id) : NULL;
+    if (row != NULL) {
+        atl_request_reply(request, &row->base);
+        return;
+    }
+    if (is_read)
+        (void)atl_fail(&error, ATL_E_ABSENT, "id", "source '%s' does not exist", id);
+    atl_request_fail(request, &error, NULL);
+}
+
+static enum atl_code apply_change(const struct storage_sources *sources, const ProtobufCMessage *input,
+                                  struct atl_arena *arena, struct atl_buf *text, struct atl_error *err)
+{
+    if (input->descriptor == &atoll__image__v1__create_source_request__descriptor)
+        return storage_sources_add(sources, (const void *)input, arena, text, err);
+    if (input->descriptor == &atoll__image__v1__update_source_request__descriptor)
+        return storage_sources_change(sources, (const void *)input, arena, text, err);
+    return storage_sources_remove(sources, ((const Atoll__Image__V1__SourceRequest *)input)->id, arena, text,
+                                  err);
+}
+
+static enum atl_code build_transaction(struct atl_request *request, const ProtobufCMessage *input,
+                                       struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                       struct atl_error *err)
+{
+    struct storage_agent *agent = user;
+    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCES_FILE);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct storage_sources sources = {0};
+    (void)errors;
+    enum atl_code code = read_sources(agent, request, &sources, err);
+    if (code == ATL_OK)
+        code = apply_change(&sources, input, atl_request_arena(request), &text, err);
+    if (code != ATL_OK)
+        return code;
+    if (file != NULL)
+        atl_txn_compare(txn, STORAGE_SOURCES_FILE, file->revision);
+    else
+        atl_txn_absent(txn, STORAGE_SOURCES_FILE);
+    atl_txn_put(txn, STORAGE_SOURCES_FILE, text.data, text.length);
+    return ATL_OK;
+}
+
+static void handle_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const struct atl_edit edit = {.request = request,
+                                  .input = input,
+                                  .output = &pb_task_nothing_new(atl_request_arena(request))->base,
+                                  .make = build_transaction,
+                                  .user = user};
+    atl_edit_begin(((struct storage_agent *)user)->edits, &edit);
+}
+
+void storage_serve_sources(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"ListSources", handle_list},
+                                                  {"GetSource", handle_get},
+                                                  {"CreateSource", handle_change},
+                                                  {"UpdateSource", handle_change},
+                                                  {"DeleteSource", handle_change}};
+    atl_bus_serve(agent->bus, &atl_svc_image_v1_Sources, handlers, ATL_COUNT(handlers), agent);
+}
