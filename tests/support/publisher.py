@@ -7,10 +7,12 @@ import lzma
 import os
 import ssl
 import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import Any
 
 from .node import NodeEnv
 
@@ -73,13 +75,12 @@ class Request(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.server.requests.append(self)
         found = self.server.files.get(self.path.partition("?")[0].replace("%3A", ":"))
-        with contextlib.suppress(OSError):  # the client may leave
-            if found is None:
-                self.answer(404, b"no such file")
-            elif callable(found):
-                found(self)
-            else:
-                self.send_file(found)
+        if found is None:
+            self.answer(404, b"no such file")
+        elif callable(found):
+            found(self)
+        else:
+            self.send_file(found)
 
     do_HEAD = do_GET
 
@@ -101,6 +102,10 @@ class Publisher(ThreadingHTTPServer):
             context.load_cert_chain(*tls)
             self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        if not isinstance(sys.exc_info()[1], OSError):  # the client may leave
+            super().handle_error(request, client_address)
 
     def stop(self) -> None:
         self.shutdown()
