@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import padding
 from support.deploy import guests
 from support.node import NodeEnv
 from support.oci import image_config, tar_bytes
+from support.paths import BUILD
 from support.publisher import Publisher, Request, make_certificate, node_network, trust
 from support.rest import ApiError, TaskError
 from support.skips import require_programs
@@ -79,7 +80,9 @@ class Registry:
         link.request(method, path, body, {"Authorization": f"Bearer {self.sign(repository, ['pull', 'push'])}",
                                           "Content-Type": kind or "application/octet-stream"})
         response = link.getresponse()
-        assert response.status < 300, response.read()
+        answer = response.read()
+        link.close()
+        assert response.status < 300, answer
         return response
 
     def push_blob(self, repository: str, kind: str, content: bytes) -> dict[str, Any]:
@@ -146,7 +149,8 @@ class Pulls(unittest.TestCase):
     def test_a_pulled_image_runs(self) -> None:
         for vmid in (100, 101):
             self.rest.wait(self.rest.post(self.env.path("launch", "lxc"), vmid=vmid, image=f"{HOST}/app:1.0", **{"disk-size": 1}))
-        self.assertEqual(self.env.atoll("ct", "exec", "101", "--", "cat", "/arch").stdout, "app amd64")
+        self.assertEqual(self.env.run(f"{BUILD}/bin/atoll", "--run-dir", self.env.node.run_dir, "ct", "exec", "101", "--",
+                                      "cat", "/arch").stdout, "app amd64")
         self.assertEqual(self.rest.get(self.env.path("lxc", 100, "config"))["entrypoint"], "/bin/sleep 1000")
         pulls = self.rest.get(self.env.path("tasks"), typefilter="ociregistrypull")
         self.assertEqual(len([task for task in pulls if task["starttime"] >= self.rest.get(

@@ -2,5 +2,5 @@
 import { CreateGuest } from './create';
 
 export default function CreateContainer() {
-    return <CreateGuest isVm={false} />;
+    return <CreateGuest kind="ct" />;
 }

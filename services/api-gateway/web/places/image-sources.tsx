@@ -1,0 +1,47 @@
+// The sources of the image catalogue.
+import { toText, type Values } from '../core/schema';
+import type { Row } from '../forms/data';
+import { labelOf } from '../forms/schema';
+import { Section } from '../forms/section';
+import { t } from '../words/gallery';
+import { SettingsTabs } from './settings-tabs';
+
+const TYPES = ['vm', 'iso', 'templates'];
+
+function absentFor({ type }: Values): string[] {
+    if (type === 'templates') return ['checksums', 'checksum', 'preset', 'user'];
+    return type === 'iso' ? ['featured', 'preset', 'user'] : ['featured'];
+}
+
+function originOf(row: Row): string {
+    return t(row.disable ? 'disabled' : row.builtin ? 'builtin' : 'own');
+}
+
+export default function ImageSources() {
+    return (
+        <>
+            <SettingsTabs current="/settings/images" />
+            <Section
+                title={t('sources')}
+                api="/cluster/image-sources"
+                id="id"
+                columns={[
+                    'id',
+                    { title: labelOf('type'), cell: (row) => t.known(`type ${toText(row.type)}`) },
+                    { title: t('origin'), cell: originOf },
+                    { title: t('url'), cell: (row) => toText(row.url).replace(/^\w+:\/\/([^/]*@)?|\/.*/g, ''), minor: true },
+                ]}
+                first={['id', 'type', 'title', 'url', 'checksums', 'user', 'featured', 'disable']}
+                needs={['/', 'Sys.Modify']}
+                add={{
+                    initial: { type: 'vm' },
+                    choices: { type: TYPES.map((value) => ({ value, label: t.known(`type ${value}`) })) },
+                    labels: { id: labelOf('name') },
+                    absent: absentFor,
+                }}
+                edit={(row) => ({ absent: () => absentFor({ type: toText(row.type) }) })}
+                remove={(row) => (row.builtin ? { lost: [t('resetSource', { name: toText(row.id) })] } : {})}
+            />
+        </>
+    );
+}
