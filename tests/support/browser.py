@@ -134,6 +134,11 @@ class Browser:
                  lambda field: field.send_keys(Keys.CONTROL, "a", Keys.NULL, text or Keys.DELETE))
 
     def choose(self, selector: str, value: str) -> None:
+        """Chooses a value in a select or in a searchable picker."""
+        if self.find(selector).get_attribute("role") == "combobox":
+            self.click(selector)
+            self.click(f"{selector} ~ [role=listbox] [data-value={json.dumps(value)}]")
+            return
         script = "return [...document.querySelectorAll(arguments[0])].filter((option) => option.value === arguments[1])"
         self.act(f"the option {value!r} of {selector}", lambda: self.run(script, f"{selector} option", value), WebElement.click)
 

@@ -112,7 +112,7 @@ class Create(GuestCase):
         for name, text in (("hostname", "paged"), ("vmid", "603"), ("disk-size", "0")):
             page.fill(f"[name={name}]", text)
         page.inspect("create-ct")
-        page.click("summary", "Other options")
+        page.click("summary", "Advanced")
         page.choose("[name=ostype]", "unmanaged")
         page.press("Create", "form")
         page.find("h1", "paged")

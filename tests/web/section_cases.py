@@ -35,7 +35,7 @@ class Sections(BrowserCase):
         page = self.page
         page.go("/storage")
         self.add(storage="paged", path="relative")
-        page.click("summary", "Other options")
+        page.click("summary", "Advanced")
         page.find("[name=preallocation]")
         self.assertEqual(page.all("[name=authsupported]"), [])
         page.press("Add", "form")

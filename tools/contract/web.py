@@ -97,6 +97,7 @@ def form_field(field: Any, parts: Json) -> Json:
         "keyAlias": field.text("key_alias"),
         "aliases": field.list("alias") or None,
         "forTypes": variants.types_of(field),
+        "privileges": field.list("privilege") or None,
     }
     return {key: item for key, item in found.items() if item is not None}
 

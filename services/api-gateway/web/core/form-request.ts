@@ -30,6 +30,15 @@ export function opposite(fields: Fields, before: Values, after: Values): Values 
     return changes(fields, after, Object.fromEntries(names.map((name) => [name, before[name] ?? ''])));
 }
 
+/**
+ * Like opposite(), for two complete states of a thing. So it also takes back what the server changed along
+ * the way. It leaves unused disks alone, because deleting one destroys its data.
+ */
+export function restoring(fields: Fields, before: Values, now: Values): Values | undefined {
+    const names = Object.keys({ ...before, ...now }).filter((name) => !/^(digest|unused\d+)$/.test(name));
+    return opposite(fields, before, Object.fromEntries(names.map((name) => [name, now[name] ?? ''])));
+}
+
 /** Returns the values that a draft may store. */
 export function withoutSecrets(fields: Fields, values: Values): Values {
     const isSecret = (name: string) => fieldOf(fields, name)?.secret || /password|secret|token$/.test(name);

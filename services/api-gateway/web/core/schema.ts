@@ -25,6 +25,8 @@ export interface Field {
     aliases?: string[];
     /** The values of `type` that have this parameter. Not set: all. */
     forTypes?: string[];
+    /** A change of the setting needs one of these privileges. */
+    privileges?: string[];
 }
 
 export type Fields = Record<string, Field>;

@@ -7,7 +7,7 @@ import { t as common } from '../words/common';
 import { formatBytes, formatTime } from '../words/format';
 import { t } from '../words/forms';
 import type { Row } from './data';
-import { labelOf } from './schema';
+import { labelOf, wordFor } from './schema';
 
 const SWITCHES =
     /^(active|autostart|default|disable|enable|nofailback|privsep|propagate|protected|restricted|shared|special|strict)$/;
@@ -19,7 +19,8 @@ export function formatValue(name: string, value: unknown): string {
     if (SWITCHES.test(name)) return common(isOn(value) ? 'yes' : 'no');
     if (typeof value === 'number' && /^(size|used|total|avail)$/.test(name)) return formatBytes(value);
     if (typeof value === 'number' && /^c?time$/.test(name)) return formatTime(value);
-    return LISTS.test(name) ? toText(value).replaceAll(',', ', ') : toText(value);
+    const items = LISTS.test(name) ? toText(value).split(',') : [toText(value)];
+    return items.map((item) => item && wordFor(name, item)).join(', ');
 }
 
 function isRow(value: unknown): value is Row {

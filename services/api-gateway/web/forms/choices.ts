@@ -1,16 +1,20 @@
 // Suggests values for a parameter by its format: nodes, pools, groups, bridges and so on.
 import { call, request } from '../app/api';
 import { resourcesOf } from '../app/resources';
+import { language } from '../app/settings';
 import { useLoad } from '../app/use-api';
+import type { Choice } from '../core/choice';
 import { splitList, toText, type Field } from '../core/schema';
+import { formatBytes } from '../words/format';
 import { t } from '../words/forms';
 import type { Row } from './data';
+import { cpuModels, machineTypes, pciDevices, usbDevices } from './device-choices';
+import { keysOf } from './schema';
 
-export type Choice = string | { value: string; label: string };
+export type { Choice };
 
 type Source = (node?: string) => Choice[] | Promise<Choice[]>;
 
-const SUGGESTIONS_MAX = 500;
 export const CONTENT_TYPES = ['images', 'rootdir', 'iso', 'vztmpl', 'import', 'backup', 'snippets'];
 
 function column(method: string, key: string): Source {
@@ -31,6 +35,21 @@ export function storageNames(node?: string, content?: string): string[] {
             (!content || splitList(storage.content ?? '').includes(content)),
     );
     return [...new Set(fitting.map((storage) => storage.name))].sort();
+}
+
+/** Like storageNames(), with the free space of each storage of the node. */
+export function storageChoices(node: string, content: string): Choice[] {
+    const storages = resourcesOf('storage').filter((storage) => storage.node === node);
+    return storageNames(node, content).map((value) => {
+        const { disk = 0, maxdisk = 0 } = storages.find(({ name }) => name === value) ?? {};
+        const free = maxdisk > 0 ? ` (${t('free', { size: formatBytes(maxdisk - disk) })})` : '';
+        return { value, label: value + free };
+    });
+}
+
+/** Shows a volume by the name of its file, with its storage below. */
+export function volumeChoice(volid: string): Choice {
+    return { value: volid, label: volid.replace(/^[^/]*\//, ''), detail: volid.split(':')[0] };
 }
 
 /** Returns the ids of a node's volumes of one type. A storage that does not answer adds none. */
@@ -65,6 +84,12 @@ async function tokens(): Promise<string[]> {
 
 const haResources = guests((type, vmid) => `${type === 'qemu' ? 'vm' : 'ct'}:${vmid}`);
 
+const SCHEDULES = ['*/15', 'hourly', '02:00', '21:00', 'mon..fri 22:00', 'sun 01:00', 'monthly'];
+
+function ofNode(read: (node: string) => Promise<Choice[]>): Source {
+    return (node = nodeNames()[0]) => (node ? read(node) : []);
+}
+
 // The keys are formats, or names of parameters.
 const SOURCES = new Map<string, Source>([
     ['pve-node', nodeNames],
@@ -81,19 +106,37 @@ const SOURCES = new Map<string, Source>([
     ['pve-poolid', column('GET /pools', 'poolid')],
     ['sid', haResources],
     ['bridge', bridgeNames],
-    ['import-from', (node) => (node ? volumeIds(node, 'import') : [])],
+    ['import-from', ofNode(async (node) => (await volumeIds(node, 'import')).map(volumeChoice))],
+    ['pve-calendar-event', () => SCHEDULES.map((value) => ({ value, label: t.known(value), detail: value }))],
+    ['pve-ct-timezone', () => ['host', 'UTC', ...Intl.supportedValuesOf('timeZone')]],
+    ['pve-hotplug-features', () => ['disk', 'network', 'usb', 'memory', 'cpu', 'cloudinit']],
+    ['cpu.cputype', ofNode(cpuModels)],
+    ['reported-model', ofNode(cpuModels)],
+    ['machine.type', ofNode(machineTypes)],
+    ['hostpci.host', ofNode(pciDevices)],
+    ['usb.host', ofNode(usbDevices)],
+    ['hostpci.mapping', column('GET /cluster/mapping/pci', 'id')],
+    ['usb.mapping', column('GET /cluster/mapping/usb', 'id')],
+    ['virtiofs.dirid', column('GET /cluster/mapping/dir', 'id')],
+    ['target-storage', () => storageNames()],
+    ['targetstorage', () => storageNames()],
+    ['fleecing.storage', (node) => storageNames(node, 'images')],
+    ['vmstatestorage', (node) => storageNames(node, 'images')],
 ]);
 
-/** Suggestions are only a help: if the user may not list them, the input stays plain text. */
+/**
+ * Returns undefined if nothing suggests values for the parameter. Suggestions are only a help: if the user may
+ * not list them, the input takes plain text.
+ */
 export function useSuggestions(
     name: string,
     field: Field,
     node: string | undefined,
     wanted: boolean,
-): Choice[] {
-    const source = wanted
-        ? (SOURCES.get(name.replace(/.*\./, '')) ?? SOURCES.get(field.format ?? ''))
-        : undefined;
-    const { data } = useLoad(`${name} ${source ? node : ''}`, async () => (await source?.(node)) ?? []);
-    return data?.slice(0, SUGGESTIONS_MAX) ?? [];
+): Choice[] | undefined {
+    const sources = [...keysOf(name), field.format ?? ''].map((key) => SOURCES.get(key));
+    const source = wanted ? sources.find(Boolean) : undefined;
+    const key = `${name} ${source ? node : ''} ${language.value}`;
+    const { data } = useLoad(key, async () => (await source?.(node)) ?? []);
+    return source && (data ?? []);
 }

@@ -1,12 +1,17 @@
-// Keeps what was typed into a form across a reload of the tab. Secrets are never stored.
-import { useState } from 'preact/hooks';
+// Keeps what was typed into a form across a reload of the tab. Leaving the form drops it. Secrets are never stored.
+import { useEffect, useState } from 'preact/hooks';
 import { withoutSecrets } from '../core/form-request';
 import { toValues, type Fields, type Values } from '../core/schema';
 
 export interface Draft {
     edits: Values;
+    /** The inputs with a value from before the reload. The form must mark them. */
+    restored: string[];
     set: (name: string, value: string) => void;
+    /** Removes the stored copy. */
     discard: () => void;
+    /** Also takes the edits out of the form. */
+    reset: () => void;
 }
 
 function read(key: string): Values {
@@ -28,14 +33,25 @@ function write(key: string, values: Values): void {
 export function useDraft(name: string, fields: Fields): Draft {
     const key = `draft:${name}`;
     const [edits, setEdits] = useState(() => read(key));
+    const [restored, setRestored] = useState(Object.keys(edits));
+    const discard = () => sessionStorage.removeItem(key);
+    useEffect(() => discard, [key]);
     return {
         edits,
-        set: (field, value) =>
+        restored,
+        set: (field, value) => {
+            setRestored((old) => old.filter((other) => other !== field));
             setEdits((old) => {
                 const next = { ...old, [field]: value };
                 write(key, withoutSecrets(fields, next));
                 return next;
-            }),
-        discard: () => sessionStorage.removeItem(key),
+            });
+        },
+        discard,
+        reset: () => {
+            discard();
+            setEdits({});
+            setRestored([]);
+        },
     };
 }

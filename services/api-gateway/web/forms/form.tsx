@@ -1,70 +1,115 @@
 // Forms that follow from the schema: in a side panel, or as a whole page.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { splitInputs } from '../core/form-layout';
 import { commandText } from '../core/form-request';
-import { appliesTo, fieldOf, typesOf } from '../core/schema';
+import { fieldOf, toValues, typesOf } from '../core/schema';
 import { Button, CopyButton } from '../ui/button';
+import { Note } from '../ui/note';
 import { Card, Head } from '../ui/parts';
 import { t as common } from '../words/common';
 import { t } from '../words/forms';
+import { Advanced } from './advanced';
+import { derive } from './form-values';
+import type { InputProps } from './input';
 import { Panel } from './panel';
-import { More, Parameter } from './parameter';
-import { labelOf, schemaOf } from './schema';
-import { useForm, type FormSpec, type FormState } from './use-form';
+import { Parameter } from './parameter';
+import { helpOf, labelOf, schemaOf } from './schema';
+import { hasChanges, useForm, type FormSpec, type FormState } from './use-form';
 
 const NEVER_SHOWN = ['digest', 'delete', 'revert', 'skiplock', 'background_delay', 'tmpfilename', 'append'];
 const FEW_INPUTS = 6;
 
-/** Returns the names of the inputs: those in plain sight, and those that are folded away. */
-function arrange({ spec, fields, values }: FormState, first: string[]): [string[], string[]] {
-    const type = values.type ?? spec.fixed?.type;
+/** Returns the names of all inputs that apply, beginning with `first`. */
+function inputNames({ spec, fields, absent }: FormState, first: string[]): string[] {
     const isShown = (name: string) => {
         const field = fieldOf(fields, name);
-        if (!field || field.unbuilt || !appliesTo(field, type === undefined ? type : String(type)))
-            return false;
+        if (!field || field.unbuilt || absent.includes(name) || spec.spread?.includes(name)) return false;
         return (
             (first.includes(name) || !NEVER_SHOWN.includes(name)) &&
             !spec.hide?.includes(name) &&
             !Object.hasOwn(spec.fixed ?? {}, name)
         );
     };
-    if (spec.only) return [spec.only.filter(isShown), []];
-    const all = [...new Set([...first, ...Object.keys(fields)])].filter(isShown);
-    const isMain = (name: string) =>
-        first.includes(name) || fields[name].required || (first.length === 0 && all.length <= FEW_INPUTS);
-    return [all.filter(isMain), all.filter((name) => !isMain(name))];
+    const listed = spec.only ?? Object.keys(fields);
+    const partsOf = (name: string) => Object.keys(fields).filter((key) => key.startsWith(`${name}.`));
+    const all = listed.flatMap((name) => (spec.spread?.includes(name) ? partsOf(name) : name));
+    return [...new Set([...first.filter((name) => !spec.only || all.includes(name)), ...all])].filter(
+        isShown,
+    );
+}
+
+/** Returns the names of the inputs: those in plain sight, and those that are folded away. */
+function arrange(form: FormState): [string[], string[]] {
+    const { first = [], only } = form.spec;
+    const all = inputNames(form, first);
+    const wantsAll = first.length === 0 && (only !== undefined || all.length <= FEW_INPUTS);
+    const isRequired = (name: string) => fieldOf(form.fields, name)?.required ?? false;
+    return splitInputs(all, (name) => wantsAll || first.includes(name), isRequired);
 }
 
 function labelIn(form: FormState, name: string): string {
     return form.spec.labels?.[name] ?? labelOf(name);
 }
 
+/** One input of a form. A page with a layout of its own calls useForm() and places these. */
+export function FormInput({ form, name, advanced }: { form: FormState; name: string; advanced?: boolean }) {
+    const { spec, values } = form;
+    const types = name === 'type' ? typesOf(form.fields) : [];
+    const input: InputProps = {
+        name,
+        label: labelIn(form, name),
+        field: fieldOf(form.fields, name)!,
+        value: values[name] ?? '',
+        error: form.problem?.reasons[name],
+        choices: form.choices[name] ?? (types.length > 0 ? types : undefined),
+        suggestions: derive(spec.suggestions, values)?.[name],
+        help: spec.help?.[name],
+        effective: derive(spec.effective, values)?.[name],
+        advanced,
+        restored: form.restored.includes(name),
+        node: form.params.node,
+        onChange: (value) => form.set(name, value),
+    };
+    return <>{spec.controls?.[name]?.(input) ?? <Parameter {...input} />}</>;
+}
+
 function Inputs({ form, names }: { form: FormState; names: string[] }) {
-    const types = typesOf(form.fields);
     return (
         <>
             {names.map((name) => (
-                <Parameter
-                    key={name}
-                    name={name}
-                    label={labelIn(form, name)}
-                    field={fieldOf(form.fields, name)!}
-                    value={form.values[name] ?? ''}
-                    error={form.problem?.reasons[name]}
-                    choices={form.choices[name] ?? (name === 'type' && types.length > 0 ? types : undefined)}
-                    node={form.params.node}
-                    onChange={(value) => form.set(name, value)}
-                />
+                <FormInput key={name} form={form} name={name} />
             ))}
         </>
     );
 }
 
 function OtherInputs({ form, names }: { form: FormState; names: string[] }) {
+    const inputs = names.map((name) => ({
+        value: name,
+        label: labelIn(form, name),
+        detail: helpOf(fieldOf(form.fields, name)!),
+    }));
     return (
-        <More count={names.length} open={names.some((name) => form.problem?.reasons[name] !== undefined)}>
-            <Inputs form={form} names={names} />
-        </More>
+        <Advanced inputs={inputs} marked={[...Object.keys(form.problem?.reasons ?? {}), ...form.restored]}>
+            {(name) => <FormInput key={name} form={form} name={name} advanced />}
+        </Advanced>
+    );
+}
+
+function Restored({ form }: { form: FormState }) {
+    if (form.restored.length === 0) return null;
+    const names = form.restored.map((name) => labelIn(form, name)).join(', ');
+    return <Note text={t('restoredInputs', { names })} cure={{ label: t('discard'), run: form.reset }} />;
+}
+
+function Notes({ form }: { form: FormState }) {
+    return (
+        <div class="stack" aria-live="polite">
+            {form.notes.map((note) => (
+                <Note {...note} />
+            ))}
+        </div>
     );
 }
 
@@ -97,9 +142,15 @@ function Problems({ form }: { form: FormState }) {
 }
 
 function Command({ form }: { form: FormState }) {
-    const method = schemaOf(form.spec.method);
-    const text = commandText(method, form.params);
-    const shown = commandText(method, form.params, '••••••');
+    const { spec, params } = form;
+    const next = spec.followUp?.(form.values);
+    const requests = [
+        ...(!next || hasChanges(spec, params) ? [{ ...spec, params }] : []),
+        ...(next ? [next] : []),
+    ];
+    const [text, shown] = ['-', '••••••'].map((mask) =>
+        requests.map((one) => commandText(schemaOf(one.method), toValues(one.params), mask)).join('\n'),
+    );
     return (
         <div class="form-command">
             <pre>{shown}</pre>
@@ -110,6 +161,7 @@ function Command({ form }: { form: FormState }) {
 }
 
 function Buttons({ form, onCancel }: { form: FormState; onCancel: () => void }) {
+    const refusal = form.notes.some((note) => note.blocks) ? t('blocked') : undefined;
     const cancel = () => {
         form.discard();
         onCancel();
@@ -118,7 +170,7 @@ function Buttons({ form, onCancel }: { form: FormState; onCancel: () => void }) 
         <div class="buttons form-buttons">
             {form.busy && form.log && <a href={form.log}>{common('showLog')}</a>}
             <Button onClick={cancel}>{common(form.answer ? 'close' : 'cancel')}</Button>
-            <Button kind="main" submit busy={form.busy}>
+            <Button kind={form.spec.destroys ? 'bad' : 'main'} submit busy={form.busy} refusal={refusal}>
                 {form.spec.verb ?? common('save')}
             </Button>
         </div>
@@ -146,15 +198,17 @@ export function Form({ onClose, children, ...spec }: FormProps) {
         spec.onDone?.(answer, params);
     };
     const form = useForm({ ...spec, onDone });
-    const [main, others] = arrange(form, spec.first ?? []);
+    const [main, others] = arrange(form);
     return (
         <form class="stack" noValidate onSubmit={onSubmit(form)}>
             <Problems form={form} />
+            <Restored form={form} />
             {children}
             <div class="form-inputs">
                 <Inputs form={form} names={main} />
             </div>
             {spec.preview?.(form.values)}
+            <Notes form={form} />
             <OtherInputs form={form} names={others} />
             <Buttons form={form} onCancel={onClose} />
             <div aria-live="polite">{form.answer && spec.result?.(form.answer.data)}</div>
@@ -187,15 +241,16 @@ export function FormPage({
     ...spec
 }: FormSpec & { groups: FormGroup[]; onCancel: () => void }) {
     const form = useForm(spec);
-    const [main, others] = arrange(
-        form,
-        groups.flatMap((group) => group.names),
-    );
+    const grouped = groups.flatMap((group) => group.names);
+    const main = inputNames(form, grouped);
+    const others = main.filter((name) => !grouped.includes(name));
     return (
         <form class="form-page" noValidate onSubmit={onSubmit(form)}>
             <Head title={spec.title} />
             <div class="page">
                 <Problems form={form} />
+                <Restored form={form} />
+                <Notes form={form} />
                 <div class="form-columns">
                     <div class="card form-groups">
                         {groups.map(({ title, names }) => (

@@ -1,10 +1,12 @@
 // One labelled input for a parameter, with its help or its error.
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import { isOn, splitList, toText, type Field } from '../core/schema';
+import { searchOptions, type Option } from '../core/choice';
+import { isOn, splitList, type Field } from '../core/schema';
+import { Picker } from '../ui/picker';
 import { t } from '../words/forms';
 import { useSuggestions, type Choice } from './choices';
-import { helpOf } from './schema';
+import { effectiveOf, optionOf, usefulHelp } from './schema';
 
 export interface InputProps {
     name: string;
@@ -14,6 +16,16 @@ export interface InputProps {
     error?: string;
     /** The only values to offer. Without them, the field's format may suggest some. */
     choices?: Choice[];
+    /** Values to offer beside any typed text. They replace those of the format. */
+    suggestions?: Choice[];
+    /** Replaces the help of the API; '' shows none. */
+    help?: string;
+    /** Says in words what holds while the input is empty. */
+    effective?: string;
+    /** Adds the name of the parameter to the label. */
+    advanced?: boolean;
+    /** Marks the value as one from before a reload. */
+    restored?: boolean;
     /** The node that bridges and volumes are suggested from. */
     node?: string;
     onChange: (value: string) => void;
@@ -27,13 +39,11 @@ interface Attributes {
     'aria-required': boolean;
 }
 
-type ControlProps = InputProps & { attributes: Attributes };
+type ControlProps = InputProps & { attributes: Attributes; options: Option[] };
 
 const MULTILINE = /^(description|notes|sshkeys|ssh-public-keys|input-data)$/;
-const CHECKBOXES_MAX = 64;
-
-const valueOf = (choice: Choice) => (typeof choice === 'string' ? choice : choice.value);
-const textOf = (choice: Choice) => (typeof choice === 'string' ? choice : choice.label);
+const SELECT_MAX = 12;
+const CHECKBOXES_MAX = 100;
 
 export function decode(field: Field | undefined, value: string): string {
     try {
@@ -51,15 +61,21 @@ export function Hint({ id, error, children }: { id: string; error?: string; chil
     );
 }
 
-function Select({ field, value, choices = [], attributes, onChange }: ControlProps) {
-    const unset = field.default === undefined ? '' : t('defaultIs', { value: toText(field.default) });
-    const known = value === '' || choices.some((choice) => valueOf(choice) === value);
+/** A short list is the browser's own. A longer one has a search. */
+function Select({ label, field, value, options, effective, attributes, onChange }: ControlProps) {
+    const unset = { value: '', label: effective ? t('defaultIs', { value: effective }) : t('none') };
+    const known = value === '' || options.some((option) => option.value === value);
+    const all = [...(field.required ? [] : [unset]), ...(known ? [] : [{ value, label: value }]), ...options];
+    if (options.length > SELECT_MAX) {
+        const placeholder = field.required ? t('choose') : unset.label;
+        return <Picker {...{ label, value, placeholder, attributes, onChange }} options={all} />;
+    }
     return (
         <select {...attributes} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
-            {(!field.required || value === '') && <option value="">{unset}</option>}
-            {(known ? choices : [value, ...choices]).map((choice) => (
-                <option key={valueOf(choice)} value={valueOf(choice)}>
-                    {textOf(choice)}
+            {field.required && value === '' && <option value="">{t('choose')}</option>}
+            {all.map((option) => (
+                <option key={option.value} value={option.value}>
+                    {option.label}
                 </option>
             ))}
         </select>
@@ -80,14 +96,7 @@ function DateInput({ value, attributes, onChange }: ControlProps) {
     );
 }
 
-function TextInput({
-    name,
-    field,
-    value,
-    attributes,
-    onChange,
-    suggestions,
-}: ControlProps & { suggestions: Choice[] }) {
+function TextInput({ name, field, value, effective, attributes, onChange }: ControlProps) {
     const change = (text: string) =>
         onChange(field.format === 'urlencoded' ? encodeURIComponent(text) : text);
     const shared = {
@@ -104,70 +113,112 @@ function TextInput({
         return <input {...shared} type="password" autocomplete="new-password" onInput={onInput} />;
     // Numbers are text too: a number input would report a typing error as an empty value.
     return (
+        <input
+            {...shared}
+            type="text"
+            inputMode={field.type === 'integer' && (field.min ?? 0) >= 0 ? 'numeric' : undefined}
+            placeholder={effective}
+            autocomplete="off"
+            onInput={onInput}
+        />
+    );
+}
+
+function Label({ name, label, field, advanced, restored }: InputProps) {
+    const apiName = name.replace(/.*\./, '');
+    return (
         <>
-            <input
-                {...shared}
-                type="text"
-                inputMode={field.type === 'integer' && (field.min ?? 0) >= 0 ? 'numeric' : undefined}
-                list={suggestions.length > 0 ? `${attributes.id}-list` : undefined}
-                placeholder={toText(field.default)}
-                autocomplete="off"
-                onInput={onInput}
-            />
-            {suggestions.length > 0 && (
-                <datalist id={`${attributes.id}-list`}>
-                    {suggestions.map((choice) => (
-                        <option key={valueOf(choice)} value={valueOf(choice)} label={textOf(choice)} />
-                    ))}
-                </datalist>
-            )}
+            {label + (field.required ? ' *' : '')}
+            {advanced && label !== apiName && <code> {apiName}</code>}
+            {restored && <small class="input-restored"> {t('restored')}</small>}
         </>
     );
 }
 
-function Checkboxes({ label, field, value, error, choices = [], attributes, onChange }: ControlProps) {
-    const chosen = splitList(value);
+function Checkboxes(props: ControlProps) {
+    const { name, label, field, value, error, options, attributes, onChange } = props;
+    const isHotplug = name === 'hotplug'; // its "0" is the empty list, and "1" the default
+    const text = isHotplug && /^1?$/.test(value) ? String(field.default) : value;
+    const chosen = splitList(isHotplug && text === '0' ? '' : text);
     const [first] = useState(chosen);
-    const all = [...choices, ...first.filter((item) => !choices.some((choice) => valueOf(choice) === item))];
-    const toggle = (item: string, on: boolean) =>
-        onChange((on ? [...chosen, item] : chosen.filter((other) => other !== item)).join(','));
+    const [filter, setFilter] = useState('');
+    const unlisted = first.filter((item) => !options.some((option) => option.value === item));
+    const all = [...unlisted.map((item) => optionOf(name, item)), ...options];
+    const toggle = (item: string, on: boolean) => {
+        const items = on ? [...chosen, item] : chosen.filter((other) => other !== item);
+        onChange(items.join(',') || (isHotplug ? '0' : ''));
+    };
     return (
-        <fieldset
-            class="input input-wide"
-            name={attributes.name}
-            aria-describedby={attributes['aria-describedby']}
-        >
-            <legend>{label + (field.required ? ' *' : '')}</legend>
+        <fieldset class="input input-wide" name={name} aria-describedby={attributes['aria-describedby']}>
+            <legend>
+                <Label {...props} />
+            </legend>
+            {all.length > SELECT_MAX && (
+                <input
+                    type="search"
+                    aria-label={`${t('filter')}: ${label}`}
+                    placeholder={t('searchAmong', { count: all.length, chosen: chosen.length })}
+                    onInput={(event) => setFilter(event.currentTarget.value)}
+                    onKeyDown={(event) => event.key === 'Enter' && event.preventDefault()}
+                />
+            )}
             <div class="input-choices">
-                {all.map((choice) => (
-                    <label key={valueOf(choice)}>
-                        <input
-                            type="checkbox"
-                            value={valueOf(choice)}
-                            checked={chosen.includes(valueOf(choice))}
-                            onChange={(event) => toggle(valueOf(choice), event.currentTarget.checked)}
-                        />
-                        {textOf(choice)}
-                    </label>
-                ))}
+                {searchOptions(all, filter)
+                    .slice(0, CHECKBOXES_MAX)
+                    .map((option) => (
+                        <label key={option.value}>
+                            <input
+                                type="checkbox"
+                                value={option.value}
+                                checked={chosen.includes(option.value)}
+                                onChange={(event) => toggle(option.value, event.currentTarget.checked)}
+                            />
+                            {option.label}
+                        </label>
+                    ))}
             </div>
-            <Hint id={attributes['aria-describedby']} error={error} />
+            <Hint id={attributes['aria-describedby']} error={error}>
+                {props.help ??
+                    (chosen.length === 0 && props.effective && t('noneMeans', { value: props.effective }))}
+            </Hint>
         </fieldset>
     );
 }
 
-function hintOf(name: string, field: Field): string {
+function hintOf({ name, field, help }: InputProps): string {
+    if (help !== undefined) return help;
     if (name === 'expire') return t('expireHelp');
     if (name === 'sshkeys') return t('sshKeysHelp');
-    if (field.list) return `${helpOf(field)} ${t('onePerLine')}`;
+    const text = usefulHelp(name, field);
+    if (field.list) return `${text} ${t('onePerLine')}`.trim();
     const limited = field.min !== undefined && field.max !== undefined && field.max < 1e6;
-    return limited ? `${helpOf(field)} (${field.min}–${field.max})` : helpOf(field);
+    return limited && text ? `${text} (${field.min}–${field.max})` : text;
+}
+
+function Control(props: ControlProps & { free: boolean }) {
+    const { name, label, field, value, options, effective, attributes, onChange } = props;
+    if (field.type === 'boolean') {
+        return (
+            <input
+                {...attributes}
+                type="checkbox"
+                checked={isOn(value === '' ? field.default : value)}
+                onChange={(event) => onChange(event.currentTarget.checked ? '1' : '0')}
+            />
+        );
+    }
+    if (name === 'expire') return <DateInput {...props} />;
+    if (props.free)
+        return <Picker {...{ label, value, options, attributes, onChange }} placeholder={effective} free />;
+    const isClosed = (props.choices ?? field.values) && !field.format?.endsWith('-list');
+    return isClosed ? <Select {...props} /> : <TextInput {...props} />;
 }
 
 export function Input(props: InputProps) {
-    const { name, label, field, value, error, onChange } = props;
+    const { name, field, error, choices } = props;
     const id = useId();
-    const suggestions = useSuggestions(name, field, props.node, props.choices === undefined);
+    const found = useSuggestions(name, field, props.node, !choices && !props.suggestions && !field.values);
+    const suggestions = choices ? undefined : (props.suggestions ?? found);
     const attributes = {
         id,
         name,
@@ -175,32 +226,19 @@ export function Input(props: InputProps) {
         'aria-invalid': error !== undefined,
         'aria-required': field.required ?? false,
     };
-    const control = { ...props, attributes, choices: props.choices ?? field.values };
-    const items = props.choices ?? suggestions;
-    if (field.format?.endsWith('-list') && items.length > 0 && items.length <= CHECKBOXES_MAX) {
-        return <Checkboxes {...control} choices={items} />;
-    }
-    const hint = hintOf(name, field);
-    const isSwitch = field.type === 'boolean';
+    const options = (choices ?? suggestions ?? field.values ?? []).map((choice) => optionOf(name, choice));
+    const control = { ...props, attributes, options, effective: props.effective ?? effectiveOf(name, field) };
+    const isSet = /-(list|features)$/.test(field.format ?? '') && !field.format?.endsWith('-pair-list');
+    if (isSet && options.length > 0) return <Checkboxes {...control} />;
+    const kind = field.type === 'boolean' ? 'input-switch' : MULTILINE.test(name) ? 'input-wide' : '';
     return (
-        <div class={isSwitch ? 'input input-switch' : MULTILINE.test(name) ? 'input input-wide' : 'input'}>
-            <label for={id}>{label + (field.required ? ' *' : '')}</label>
-            {isSwitch ? (
-                <input
-                    {...attributes}
-                    type="checkbox"
-                    checked={isOn(value === '' ? field.default : value)}
-                    onChange={(event) => onChange(event.currentTarget.checked ? '1' : '0')}
-                />
-            ) : name === 'expire' ? (
-                <DateInput {...control} />
-            ) : control.choices && !field.format?.endsWith('-list') ? (
-                <Select {...control} />
-            ) : (
-                <TextInput {...control} suggestions={items} />
-            )}
+        <div class={`input ${kind}`}>
+            <label for={id}>
+                <Label {...props} />
+            </label>
+            <Control {...control} free={suggestions !== undefined && !isSet} />
             <Hint id={`${id}-hint`} error={error}>
-                {hint !== `${label}.` && hint}
+                {hintOf(props)}
             </Hint>
         </div>
     );

@@ -1,37 +1,14 @@
 // The inputs of one parameter: a single one, or one for each part of a property string.
-import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
+import { splitInputs } from '../core/form-layout';
 import { formatProperty, parseProperty } from '../core/property';
-import { t } from '../words/forms';
+import { Advanced } from './advanced';
 import { Hint, Input, type InputProps } from './input';
-import { helpOf, labelOf, partsOf } from './schema';
+import { Retention } from './retention';
+import { helpOf, labelOf, partsOf, usefulHelp } from './schema';
 
 const COMMON_PARTS = ['bridge', 'tag', 'ip', 'gw', 'mp', 'order', 'cache', 'discard', 'ssd', 'link_down'];
-const FEW_PARTS = 5;
-
-/** Folds rare inputs away. They exist only while they are open, so they cost no requests before. */
-export function More({
-    count,
-    open,
-    children,
-}: {
-    count: number;
-    open?: boolean;
-    children: ComponentChildren;
-}) {
-    const [opened, setOpened] = useState(false);
-    if (count === 0) return null;
-    return (
-        <details
-            class="form-more"
-            open={opened || open}
-            onToggle={(event) => setOpened(event.currentTarget.open)}
-        >
-            <summary>{t('otherOptions', { count })}</summary>
-            {(opened || open) && <div class="form-inputs">{children}</div>}
-        </details>
-    );
-}
+const FEW_PARTS = 7;
 
 function PropertyInputs(props: InputProps) {
     const { name, label, field, value, error, node, onChange } = props;
@@ -46,36 +23,42 @@ function PropertyInputs(props: InputProps) {
         const only = { ...parts[names[0]], help: field.help, required: field.required };
         return <Input {...props} field={only} value={values[names[0]] ?? ''} onChange={change(names[0])} />;
     }
-    const isCommon = (part: string) =>
-        names.length <= FEW_PARTS ||
-        parts[part].defaultKey ||
-        parts[part].required ||
-        COMMON_PARTS.includes(part) ||
-        setAtFirst.includes(part);
+    const [common, rare] = splitInputs(
+        names,
+        (part) => names.length <= FEW_PARTS || COMMON_PARTS.includes(part) || setAtFirst.includes(part),
+        (part) => Boolean(parts[part].defaultKey || parts[part].required),
+    );
     const input = (part: string) => (
         <Input
             key={part}
             name={`${name}.${part}`}
-            label={labelOf(part)}
+            label={labelOf(`${name}.${part}`)}
             field={parts[part]}
             value={values[part] ?? ''}
             node={node}
+            advanced={rare.includes(part)}
             onChange={change(part)}
         />
     );
-    const rare = names.filter((part) => !isCommon(part));
+    const describe = (part: string) => ({
+        value: part,
+        label: labelOf(`${name}.${part}`),
+        detail: helpOf(parts[part]),
+    });
     return (
         <fieldset class="input input-wide input-parts" name={name} aria-describedby={id}>
             <legend>{label}</legend>
             <Hint id={id} error={error}>
-                {helpOf(field)}
+                {props.help ?? usefulHelp(name, field)}
             </Hint>
-            <div class="form-inputs">{names.filter(isCommon).map(input)}</div>
-            <More count={rare.length}>{rare.map(input)}</More>
+            <div class="form-inputs">{common.map(input)}</div>
+            <Advanced inputs={rare.map(describe)}>{input}</Advanced>
         </fieldset>
     );
 }
 
 export function Parameter(props: InputProps) {
-    return props.field.parts && !props.choices ? <PropertyInputs {...props} /> : <Input {...props} />;
+    if (!props.field.parts || props.choices) return <Input {...props} />;
+    const parts = <PropertyInputs {...props} />;
+    return props.name === 'prune-backups' ? <Retention {...props}>{parts}</Retention> : parts;
 }

@@ -1,10 +1,14 @@
 // Gives forms the generated description of the API, with labels and help in the user's language.
 import generated from '../gen/forms.json';
 import { language } from '../app/settings';
-import { stemOf, type Field, type Fields, type MethodSchema } from '../core/schema';
+import type { Choice, Option } from '../core/choice';
+import { addsToLabel } from '../core/form-layout';
+import { stemOf, toText, type Field, type Fields, type MethodSchema } from '../core/schema';
 
+import { hints } from '../words/hints';
 import korean from '../words/ko.api.json';
 import { labels } from '../words/labels';
+import { valueWords } from '../words/values';
 
 const forms = generated as unknown as {
     methods: Record<string, MethodSchema>;
@@ -21,15 +25,64 @@ export function schemaOf(method: string): MethodSchema {
     return forms.methods[method];
 }
 
+// The API describes the start order as plain text, but it is a property string.
+const STARTUP: Fields = {
+    order: { type: 'integer', defaultKey: true },
+    up: { type: 'integer', default: 0 },
+    down: { type: 'integer' },
+};
+forms.parts.startup = STARTUP;
+for (const { fields } of Object.values(forms.methods)) {
+    if (fields.startup?.format === 'pve-startup-order') fields.startup.parts = 'startup';
+}
+
 export function partsOf(field: Field | undefined): Fields {
     return field?.parts ? forms.parts[field.parts] : {};
 }
 
+/** Returns the keys for a name in the tables of words, best first: "net0.model" has "net.model" and "model". */
+export function keysOf(name: string): string[] {
+    const [whole, part] = name.split('.');
+    return part ? [`${stemOf(whole)}.${part}`, part] : [name, stemOf(name)];
+}
+
+function lookUp<T>(table: Record<string, T>, name: string): T | undefined {
+    return keysOf(name)
+        .filter((key) => Object.hasOwn(table, key))
+        .map((key) => table[key])[0];
+}
+
+const inLanguage = (texts: string[]) => texts[language.value === 'ko' ? 1 : 0] ?? texts[0];
+
 export function labelOf(name: string): string {
-    const known = [name, stemOf(name)].find((key) => Object.hasOwn(labels, key));
-    if (!known) return name;
-    const label = labels[known][language.value === 'ko' ? 1 : 0];
-    return known === name ? label : `${label} (${name})`;
+    const texts = lookUp(labels, name);
+    if (!texts) return name.replace(/.*\./, '');
+    const isNumbered = !name.includes('.') && !Object.hasOwn(labels, name);
+    return isNumbered ? `${inLanguage(texts)} (${name})` : inLanguage(texts);
+}
+
+/** Returns a value of a parameter in words, such as "Linux" for "l26". An unknown value stays as it is. */
+export function wordFor(name: string, value: string): string {
+    const table = lookUp(valueWords, name);
+    return table && Object.hasOwn(table, value) ? inLanguage(table[value]) : value;
+}
+
+export function optionOf(name: string, choice: Choice): Option {
+    return typeof choice === 'string' ? { value: choice, label: wordFor(name, choice) } : choice;
+}
+
+/** Returns in words what holds while a parameter is not set; '' if that is unknown. */
+export function effectiveOf(name: string, field: Field | undefined): string {
+    const word = wordFor(name, '');
+    if (word || field?.default === undefined) return word;
+    return wordFor(name, toText(field.default));
+}
+
+/** Returns the help of a parameter, unless it only repeats the label. */
+export function usefulHelp(name: string, field: Field): string {
+    const own = lookUp(hints, name);
+    if (own) return own.length > 0 ? inLanguage(own) : '';
+    return addsToLabel(field.help ?? '', `${name} ${lookUp(labels, name)?.[0] ?? ''}`) ? helpOf(field) : '';
 }
 
 /** The translation is keyed by the English text, so a changed text falls back to English. */

@@ -4,20 +4,25 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, request } from '../app/api';
 import { refresh } from '../app/live';
 import { waitForTask } from '../app/tasks';
-import { changes, filled, opposite } from '../core/form-request';
-import { fieldOf, toText, type Fields, type Values } from '../core/schema';
+import { changes, filled, opposite, restoring } from '../core/form-request';
+import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
 import { confirm, type Question } from '../ui/dialog';
+import type { NoteProps } from '../ui/note';
 import { notify, notifyError } from '../ui/notices';
 import { t as common } from '../words/common';
 import { t } from '../words/forms';
 import type { Choice } from './choices';
 import { noteChange, runChange, type Row } from './data';
 import { useDraft } from './draft';
+import { contentOf, derive, inputsOf, type Derived } from './form-values';
+import type { InputProps } from './input';
 import { schemaOf } from './schema';
 
-/** A value, or a function that derives it from the content of the form. */
-type Derived<T> = T | ((values: Values) => T);
+export interface FormNote extends NoteProps {
+    /** The form cannot be sent while it has this note. */
+    blocks?: boolean;
+}
 
 export interface FormSpec {
     /** A verb and a path, such as "POST /storage". */
@@ -34,13 +39,31 @@ export interface FormSpec {
     current?: Values;
     /** Reads the thing again, for its new digest. With it, the notice offers to undo an edit. */
     reread?: () => Promise<Row>;
-    /** The inputs to show first. The others are folded away. */
+    /** The inputs to show first; a form shows at most eight. The others are under "Advanced". */
     first?: string[];
-    /** The only inputs to show. */
+    /** The only inputs to show. With `first`, the rest of them is under "Advanced". */
     only?: string[];
+    /** Parameters without an input. The form still sends their proposed values. */
     hide?: string[];
+    /** Returns the inputs that do not apply to the values. The form neither shows nor sends them. */
+    absent?: (values: Values) => string[];
+    /** Property strings that get an input for each part, such as "net0.bridge". */
+    spread?: string[];
+    /** The only values of an input. */
     choices?: Derived<Record<string, Choice[]>>;
+    /** Values to offer beside any typed text. */
+    suggestions?: Derived<Record<string, Choice[]>>;
     labels?: Record<string, string>;
+    /** Replaces the help of an input; '' shows none. */
+    help?: Record<string, string>;
+    /** Says in words what holds while an input is empty. */
+    effective?: Derived<Values>;
+    /** Functions that draw an input in place of the generated one. */
+    controls?: Record<string, (input: InputProps) => ComponentChildren>;
+    /** Says what cannot work or is risky. A cure can change inputs with set(). */
+    notes?: (values: Values, set: FormState['set']) => (FormNote | false | undefined)[];
+    /** The button is red. */
+    destroys?: boolean;
     /** Inputs that are not parameters. toRequest() turns them into parameters. */
     extra?: Fields;
     toRequest?: (values: Values) => Values;
@@ -50,6 +73,8 @@ export interface FormSpec {
     question?: (params: Values) => Question | undefined;
     /** Replaces the plain call of the method. */
     send?: (params: Values) => Promise<unknown>;
+    /** Returns a second request that the values need. The edit then has no undo. */
+    followUp?: (values: Values) => { method: string; params: FormSpec['fixed'] & object } | undefined;
     /** Keeps the form open until the task ends, and shows the task's error in it. */
     wait?: boolean;
     /** Shows below the first inputs what their values would do. */
@@ -73,6 +98,11 @@ export interface FormState {
     values: Values;
     choices: Record<string, Choice[]>;
     params: Values;
+    /** The inputs that do not apply. */
+    absent: string[];
+    notes: FormNote[];
+    /** The inputs with a value from before a reload. */
+    restored: string[];
     problem?: Problem;
     /** Counts the failed attempts, so that each one can move the focus. */
     failures: number;
@@ -83,10 +113,8 @@ export interface FormState {
     set: (name: string, value: string) => void;
     submit: () => Promise<void>;
     discard: () => void;
-}
-
-function derive<T extends object>(source: Derived<T> | undefined, values: Values): T | undefined {
-    return typeof source === 'function' ? source(values) : source;
+    /** Takes all edits out of the form. */
+    reset: () => void;
 }
 
 function fixedValues(spec: FormSpec): Values {
@@ -120,20 +148,38 @@ function send(spec: FormSpec, params: Values): Promise<unknown> {
     return request(spec.method, Object.fromEntries(entries));
 }
 
+/** Tells whether an edit changes anything. */
+export function hasChanges(spec: FormSpec, params: Values): boolean {
+    return Object.keys(params).some((name) => name !== 'digest' && !Object.hasOwn(spec.fixed ?? {}, name));
+}
+
+async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
+    const next = spec.followUp?.(values);
+    if (!next) return send(spec, params);
+    if (hasChanges(spec, params)) await waitForTask(await send(spec, params));
+    return request(next.method, next.params);
+}
+
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */
 async function undoOf(spec: FormSpec, before: Values | undefined, values: Values) {
     const { fields } = schemaOf(spec.method);
+    if (spec.followUp?.(values)) return undefined;
     const back = before && spec.reread && opposite(fields, before, spec.toRequest?.(values) ?? values);
     const now = back && (await spec.reread?.().catch(() => undefined));
     if (!back || !now || Object.keys(back).length === 0) return undefined;
+    // Only a digest proves that all differences come from this edit.
+    const complete = before.digest && fields.digest ? restoring(fields, before, toValues(now)) : back;
+    if (!complete || Object.keys(complete).length === 0) return undefined;
     const digest = filled({ digest: fields.digest ? toText(now.digest) : '' });
     const label = `${common('undo')} · ${spec.title}`;
-    return () => void runChange(label, send(spec, { ...fixedValues(spec), ...back, ...digest }));
+    return () => void runChange(label, send(spec, { ...fixedValues(spec), ...complete, ...digest }));
 }
 
 function problemOf(spec: FormSpec, error: unknown): Problem {
     const found = error instanceof ApiError ? Object.entries(error.fields) : [];
-    const reasons = found.map(([name, reason]) => [spec.errorsAt?.[name] ?? name, reason.trim()]);
+    const firstPart = (name: string) => spec.first?.find((input) => input.startsWith(`${name}.`));
+    const inputOf = (name: string) => spec.errorsAt?.[name] ?? firstPart(name) ?? name;
+    const reasons = found.map(([name, reason]) => [inputOf(name), reason.trim()]);
     const message = found.length > 0 ? (error as ApiError).message : describeError(error);
     return { message, reasons: Object.fromEntries(reasons) };
 }
@@ -146,7 +192,7 @@ function useShown(): { current: boolean } {
 }
 
 export function useForm(spec: FormSpec): FormState {
-    const fields = { ...schemaOf(spec.method).fields, ...spec.extra };
+    const fields = inputsOf(spec);
     const draft = useDraft(JSON.stringify([spec.method, spec.fixed, spec.only]), fields);
     const shown = useShown();
     const [current] = useState(spec.current); // an edit refers to the state that the user saw
@@ -155,7 +201,7 @@ export function useForm(spec: FormSpec): FormState {
     const [busy, setBusy] = useState(false);
     const [log, setLog] = useState<string>();
     const [answer, setAnswer] = useState<{ data: unknown }>();
-    const values = { ...current, ...derive(spec.initial, draft.edits), ...draft.edits };
+    const { values, absent } = contentOf(spec, fields, current, draft.edits);
     const params = paramsOf(spec, current, values);
     useEffect(() => spec.onNode?.(params.node ?? ''), [params.node]);
 
@@ -175,12 +221,15 @@ export function useForm(spec: FormSpec): FormState {
         if (shown.current) spec.onDone?.(data, params);
     };
     const submit = async () => {
+        if (busy || notes.some((note) => note.blocks)) return;
+        if (current && spec.reread && !hasChanges(spec, params) && !spec.followUp?.(values))
+            return spec.onDone?.(null, params);
         const question = spec.question?.(params);
-        if (busy || (question && !(await confirm(question)))) return;
+        if (question && !(await confirm(question))) return;
         setBusy(true);
         setAnswer(undefined);
         try {
-            await finish(await send(spec, params));
+            await finish(await sendAll(spec, params, values));
             setProblem(undefined);
         } catch (error) {
             if (!shown.current) notifyError(error, spec.title);
@@ -197,20 +246,8 @@ export function useForm(spec: FormSpec): FormState {
         setProblem(Object.keys(reasons).length > 0 ? { ...problem, reasons } : undefined);
     };
     const choices = derive(spec.choices, values) ?? {};
-    const { discard } = draft;
-    return {
-        spec,
-        fields,
-        values,
-        choices,
-        params,
-        problem,
-        failures,
-        busy,
-        log,
-        answer,
-        set,
-        submit,
-        discard,
-    };
+    const notes = (spec.notes?.(values, set) ?? []).filter((note): note is FormNote => Boolean(note));
+    const { discard, reset, restored } = draft;
+    const content = { spec, fields, values, choices, params, absent, notes, restored };
+    return { ...content, problem, failures, busy, log, answer, set, submit, discard, reset };
 }

@@ -44,17 +44,7 @@ function Users() {
                 'expire',
                 'comment',
             ]}
-            first={[
-                'userid',
-                'password',
-                'firstname',
-                'lastname',
-                'email',
-                'groups',
-                'enable',
-                'expire',
-                'comment',
-            ]}
+            first={['userid', 'password', 'firstname', 'lastname', 'email', 'groups', 'comment', 'enable']}
             actions={[password]}
             remove={() => ({ lost: [t('lostUser')] })}
         />

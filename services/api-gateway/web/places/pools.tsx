@@ -72,6 +72,7 @@ export default function Pools({ params }: PlaceProps) {
             first={['poolid', 'comment']}
             link={(row) => placeOfPool(toText(row.poolid))}
             empty={t('noPools')}
+            add={{ suggestions: { poolid: [] } }}
             edit={(row) => ({ only: ['comment'], reread: () => readPool(toText(row.poolid)) })}
             remove={() => ({ lost: [t('lostPermissions')] })}
         />

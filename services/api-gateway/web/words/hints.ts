@@ -1,0 +1,23 @@
+// Help that replaces that of the API, in English and Korean. An empty entry shows none.
+export const hints: Record<string, string[]> = {
+    bios: [
+        'Changing it can keep an installed system from booting.',
+        '변경하면 설치된 시스템이 부팅되지 않을 수 있습니다.',
+    ],
+    comment: [],
+    compress: [],
+    description: [],
+    discard: [
+        'Gives space that the guest frees back to the storage.',
+        '게스트가 비운 공간을 스토리지에 돌려줍니다.',
+    ],
+    ostype: [],
+    'prune-backups': [],
+    startup: [
+        'A lower number starts earlier and stops later.',
+        '번호가 작을수록 먼저 시작하고 나중에 중지합니다.',
+    ],
+    state: [],
+    type: [],
+    userid: ['With the realm, such as anna@pve.', '영역을 포함합니다. 예: anna@pve.'],
+};

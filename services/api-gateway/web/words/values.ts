@@ -1,0 +1,207 @@
+// The values of parameters in words: English, then Korean where it differs. The value '' says what holds
+// while the parameter is not set. A key such as "vga.type" names a part of a property string.
+
+// prettier-ignore
+export const valueWords: Record<string, Record<string, string[]>> = {
+    action: {
+        reset: ['Reset', '리셋'], shutdown: ['Shut down', '종료'], poweroff: ['Power off', '전원 끄기'],
+        pause: ['Pause', '일시 정지'], debug: ['Log only', '로그만 기록'], none: ['Nothing', '아무것도 안 함'],
+    },
+    affinity: { positive: ['Keep together', '함께 배치'], negative: ['Keep apart', '따로 배치'] },
+    'agent.type': { virtio: ['VirtIO'], isa: ['ISA'] },
+    arch: {
+        x86_64: ['x86, 64 bits', 'x86 64비트'], aarch64: ['ARM, 64 bits', 'ARM 64비트'],
+        amd64: ['x86, 64 bits', 'x86 64비트'], i386: ['x86, 32 bits', 'x86 32비트'],
+        arm64: ['ARM, 64 bits', 'ARM 64비트'], armhf: ['ARM, 32 bits', 'ARM 32비트'],
+        riscv32: ['RISC-V, 32 bits', 'RISC-V 32비트'], riscv64: ['RISC-V, 64 bits', 'RISC-V 64비트'],
+    },
+    'audio.device': {
+        'ich9-intel-hda': ['Intel HD Audio (ICH9)'], 'intel-hda': ['Intel HD Audio (ICH6)'],
+        AC97: ['Intel AC97'],
+    },
+    'backup-type': {
+        vm: ['Virtual machines', '가상 머신'], ct: ['Containers', '컨테이너'], host: ['Hosts', '호스트'],
+    },
+    balloon: { '': ['All of its memory', '전체 메모리'] },
+    bios: { seabios: ['BIOS'], ovmf: ['UEFI'] },
+    bus: { scsi: ['SCSI'], virtio: ['VirtIO'], sata: ['SATA'], ide: ['IDE'] },
+    bwlimit: { '': ['No limit', '제한 없음'] },
+    cache: {
+        '': ['No cache', '캐시 없음'], none: ['No cache', '캐시 없음'],
+        writethrough: ['Write through', '즉시 쓰기'], writeback: ['Write back', '지연 쓰기'],
+        unsafe: ['Write back, unsafe', '지연 쓰기(안전하지 않음)'],
+        directsync: ['Direct and synchronous', '직접 동기 쓰기'],
+    },
+    'checksum-algorithm': {
+        md5: ['MD5'], sha1: ['SHA-1'], sha224: ['SHA-224'], sha256: ['SHA-256'],
+        sha384: ['SHA-384'], sha512: ['SHA-512'],
+    },
+    citype: {
+        '': ['Suits the operating system', '운영 체제에 맞춤'],
+        configdrive2: ['OpenStack config drive', 'OpenStack 구성 드라이브'], nocloud: ['NoCloud'],
+        opennebula: ['OpenNebula'],
+    },
+    ciuser: { '': ['The user of the image', '이미지의 기본 사용자'] },
+    cmode: {
+        shell: ['Shell without a login', '로그인 없는 셸'], console: ['System console', '시스템 콘솔'],
+        tty: ['Login terminal', '로그인 터미널'],
+    },
+    compress: {
+        '0': ['None', '없음'], '1': ['LZO'], lzo: ['LZO'], gzip: ['Gzip'],
+        zstd: ['Zstandard (fast and small)', 'Zstandard(빠르고 작음)'],
+    },
+    console: {
+        applet: ['Java applet', 'Java 애플릿'], vv: ['SPICE'], html5: ['noVNC'],
+        xtermjs: ['Terminal', '터미널'],
+    },
+    content: {
+        images: ['VM disks', 'VM 디스크'], rootdir: ['Container volumes', '컨테이너 볼륨'],
+        iso: ['ISO images', 'ISO 이미지'], vztmpl: ['Container templates', '컨테이너 템플릿'],
+        import: ['Disk images', '디스크 이미지'], backup: ['Backups', '백업'],
+        snippets: ['Snippets', '스니펫'],
+    },
+    cpulimit: { '0': ['No limit', '제한 없음'] },
+    cpuunits: { '': ['100'] },
+    'crs.ha': {
+        basic: ['By the number of guests', '게스트 수 기준'],
+        static: ['By configured size', '구성된 크기 기준'], dynamic: ['By current load', '현재 부하 기준'],
+    },
+    direction: {
+        pull: ['Fetch from the other store', '상대 저장소에서 가져오기'],
+        push: ['Send to the other store', '상대 저장소로 보내기'],
+    },
+    discard: { '': ['Off', '끔'], ignore: ['Off', '끔'], on: ['On', '켬'] },
+    efitype: { '2m': ['2 MiB, without Secure Boot', '2 MiB, 보안 부팅 없음'], '4m': ['4 MiB'] },
+    fencing: {
+        watchdog: ['Watchdog', '워치독'], hardware: ['Fence device', '펜스 장치'], both: ['Both', '둘 다'],
+        always: ['Always', '항상'], never: ['Never', '안 함'],
+    },
+    format: {
+        raw: ['Raw image', 'Raw 이미지'], qcow2: ['QCOW2 (with snapshots)', 'QCOW2(스냅샷 지원)'],
+        vmdk: ['VMware image', 'VMware 이미지'], subvol: ['Folder', '폴더'],
+    },
+    hotplug: {
+        disk: ['Disks', '디스크'], network: ['Network', '네트워크'], usb: ['USB'],
+        memory: ['Memory', '메모리'], cpu: ['Processors', '프로세서'], cloudinit: ['Cloud-init'],
+        '0': ['Off', '끔'], '1': ['Disks, network, USB', '디스크, 네트워크, USB'],
+    },
+    hugepages: { any: ['Any size', '모든 크기'], '2': ['2 MiB'], '1024': ['1 GiB'] },
+    hwaddr: { '': ['Automatic', '자동'] },
+    influxdbproto: { udp: ['UDP'], http: ['HTTP'], https: ['HTTPS'] },
+    keyboard: {
+        '': ['The layout of the guest', '게스트의 배열'], de: ['German', '독일어'],
+        'de-ch': ['Swiss German', '스위스 독일어'], da: ['Danish', '덴마크어'],
+        'en-gb': ['British English', '영국 영어'], 'en-us': ['US English', '미국 영어'],
+        es: ['Spanish', '스페인어'], fi: ['Finnish', '핀란드어'], fr: ['French', '프랑스어'],
+        'fr-be': ['Belgian French', '벨기에 프랑스어'], 'fr-ca': ['Canadian French', '캐나다 프랑스어'],
+        'fr-ch': ['Swiss French', '스위스 프랑스어'], hu: ['Hungarian', '헝가리어'],
+        is: ['Icelandic', '아이슬란드어'], it: ['Italian', '이탈리아어'], ja: ['Japanese', '일본어'],
+        lt: ['Lithuanian', '리투아니아어'], mk: ['Macedonian', '마케도니아어'], nl: ['Dutch', '네덜란드어'],
+        no: ['Norwegian', '노르웨이어'], pl: ['Polish', '폴란드어'], pt: ['Portuguese', '포르투갈어'],
+        'pt-br': ['Brazilian Portuguese', '브라질 포르투갈어'], sv: ['Swedish', '스웨덴어'],
+        sl: ['Slovenian', '슬로베니아어'], tr: ['Turkish', '튀르키예어'],
+    },
+    language: {
+        '': ['The language of the browser', '브라우저 언어'], en: ['English'], ko: ['한국어'], kr: ['한국어'],
+    },
+    macaddr: { '': ['Automatic', '자동'] },
+    mailnotification: {
+        always: ['After every run', '매번'], failure: ['After a failure', '실패했을 때만'],
+    },
+    migrate_speed: { '0': ['No limit', '제한 없음'] },
+    migration_type: { secure: ['Encrypted', '암호화'], insecure: ['Not encrypted', '암호화 안 함'] },
+    mode: {
+        snapshot: ['While it runs', '실행 중에 백업'], suspend: ['Pause it briefly', '잠시 일시 정지'],
+        stop: ['Shut it down meanwhile', '종료한 뒤 백업'],
+    },
+    nameserver: { '': ['Those of the node', '노드의 설정'] },
+    'net.model': {
+        virtio: ['VirtIO (fastest)', 'VirtIO(가장 빠름)'], e1000: ['Intel E1000'],
+        e1000e: ['Intel E1000E'], rtl8139: ['Realtek RTL8139'], vmxnet3: ['VMware vmxnet3'],
+    },
+    nodes: { '': ['All nodes', '모든 노드'] },
+    'notification-mode': {
+        auto: ['Automatic', '자동'], 'legacy-sendmail': ['Mail', '메일'],
+        'notification-system': ['Notification system', '알림 시스템'],
+    },
+    ordering: { config: ['As entered', '입력 순서'], alphabetical: ['Alphabetical', '가나다순'] },
+    ostype: {
+        l26: ['Linux'], l24: ['Linux 2.4'], win11: ['Windows 11, 2022, 2025'],
+        win10: ['Windows 10, 2016, 2019'], win8: ['Windows 8, 2012'],
+        win7: ['Windows 7, 2008 R2'], wvista: ['Windows Vista'], w2k8: ['Windows 2008'],
+        w2k3: ['Windows 2003'], wxp: ['Windows XP'], w2k: ['Windows 2000'], solaris: ['Solaris'],
+        other: ['Other', '기타'], debian: ['Debian'], devuan: ['Devuan'], ubuntu: ['Ubuntu'],
+        centos: ['CentOS, Rocky, Alma'], fedora: ['Fedora'], opensuse: ['openSUSE'],
+        archlinux: ['Arch Linux'], alpine: ['Alpine'], gentoo: ['Gentoo'], nixos: ['NixOS'],
+        unmanaged: ['Other, not set up by Atoll', '기타(Atoll이 설정하지 않음)'],
+    },
+    'pbs-change-detection-mode': {
+        legacy: ['Read all files, one archive', '모든 파일 읽기, 단일 아카이브'],
+        data: ['Read all files', '모든 파일 읽기'], metadata: ['Read changed files', '변경된 파일만 읽기'],
+    },
+    'pci-layout': { fixed: ['Fixed', '고정'], automatic: ['Automatic', '자동'] },
+    preallocation: {
+        off: ['None', '없음'], metadata: ['Metadata', '메타데이터'],
+        falloc: ['Reserve the space', '공간 예약'], full: ['Write zeros', '0으로 채우기'],
+    },
+    proto: { udp: ['UDP'], tcp: ['TCP'] },
+    rate: { '': ['No limit', '제한 없음'] },
+    rebalance: {
+        off: ['Off', '끔'], advise: ['Propose moves', '이동 제안'], act: ['Move guests', '게스트 이동'],
+    },
+    'resource-mode': {
+        freeze: ['Keep their state, and hold commands', '상태를 유지하고 명령 보류'],
+        ignore: ['Control them by hand', '수동으로 제어'],
+    },
+    scsihw: {
+        lsi: ['LSI 53C895A'], lsi53c810: ['LSI 53C810'], 'virtio-scsi-pci': ['VirtIO SCSI'],
+        'virtio-scsi-single': ['VirtIO SCSI, one for each disk', 'VirtIO SCSI(디스크마다 하나)'],
+        megasas: ['MegaRAID SAS'], pvscsi: ['VMware PVSCSI'],
+    },
+    searchdomain: { '': ['That of the node', '노드의 설정'] },
+    serial: { socket: ['For the console', '콘솔용'] },
+    shape: {
+        full: ['Full', '전체'], circle: ['Circle', '원'], dense: ['Dense', '촘촘히'],
+        none: ['Hidden', '숨김'],
+    },
+    shutdown_policy: {
+        freeze: ['Keep the guests on the node', '게스트를 노드에 유지'],
+        failover: ['Start them elsewhere', '다른 노드에서 시작'],
+        conditional: ['Keep them for a reboot only', '재부팅일 때만 유지'],
+        migrate: ['Migrate them first', '먼저 마이그레이션'],
+    },
+    startdate: { now: ['The current time', '현재 시각'] },
+    startup: { '': ['Any', '임의'] },
+    state: {
+        started: ['Running', '실행'], enabled: ['Running', '실행'], stopped: ['Stopped', '중지'],
+        disabled: ['Stopped, never moved', '중지, 이동 안 함'], ignored: ['Not managed', '관리 안 함'],
+    },
+    timezone: { '': ['That of the template', '템플릿의 설정'], host: ['That of the node', '노드의 설정'] },
+    type: {
+        dir: ['Folder', '폴더'], pbs: ['Backup server', '백업 서버'],
+        'node-affinity': ['Tie guests to nodes', '게스트를 노드에 고정'],
+        'resource-affinity': ['Keep guests together or apart', '게스트를 함께 또는 따로 배치'],
+        influxdb: ['InfluxDB'], graphite: ['Graphite'], qemu: ['Virtual machine', '가상 머신'],
+        lxc: ['Container', '컨테이너'], storage: ['Storage', '스토리지'], user: ['User', '사용자'],
+        group: ['Group', '그룹'], token: ['API token', 'API 토큰'],
+        pam: ['Linux accounts', 'Linux 계정'], pve: ['Atoll accounts', 'Atoll 계정'],
+        bridge: ['Bridge', '브리지'], eth: ['Network card', '네트워크 카드'],
+    },
+    vcpus: { '0': ['All', '모두'] },
+    'vga.type': {
+        std: ['Standard VGA', '표준 VGA'], cirrus: ['Cirrus Logic'], qxl: ['SPICE'],
+        qxl2: ['SPICE, 2 monitors', 'SPICE, 모니터 2대'],
+        qxl3: ['SPICE, 3 monitors', 'SPICE, 모니터 3대'],
+        qxl4: ['SPICE, 4 monitors', 'SPICE, 모니터 4대'], none: ['No display', '디스플레이 없음'],
+        serial0: ['Serial terminal 0', '직렬 터미널 0'], serial1: ['Serial terminal 1', '직렬 터미널 1'],
+        serial2: ['Serial terminal 2', '직렬 터미널 2'], serial3: ['Serial terminal 3', '직렬 터미널 3'],
+        virtio: ['VirtIO GPU'], 'virtio-gl': ['VirtIO GPU with OpenGL', 'VirtIO GPU(OpenGL)'],
+        vmware: ['VMware'],
+    },
+    'virtiofs.cache': {
+        auto: ['Automatic', '자동'], always: ['Always', '항상'],
+        metadata: ['Metadata only', '메타데이터만'], never: ['Never', '안 함'],
+    },
+    vmgenid: { '': ['None', '없음'] },
+    'watchdog.model': { i6300esb: ['Intel 6300ESB'], ib700: ['iBASE 700'] },
+};
