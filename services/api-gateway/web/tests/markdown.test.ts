@@ -1,0 +1,46 @@
+// Tests of the parser for notes.
+import { parseMarkdown, type Piece } from '../core/markdown';
+import { equal, test } from './check';
+
+function outline(piece: Piece): string {
+    if (typeof piece === 'string') return piece;
+    return `${piece.tag}${piece.number ?? ''}${piece.href ? `<${piece.href}>` : ''}{${piece.children.map(outline).join('')}}`;
+}
+
+const parsed = (text: string) => parseMarkdown(text).map(outline).join(' ');
+
+test('notes have headings, lists, quotes, code and tables', () => {
+    equal(
+        parsed('## Web\r\nline 1\nline 2\n\n---\n> a\n> b'),
+        'h2{Web} p{line 1\nline 2} hr{} blockquote{p{a\nb}}',
+    );
+    equal(parsed('- a\n  - b\n- c\n\n3. d'), 'ul{li{p{a}ul{li{p{b}}}}li{p{c}}} ol3{li{p{d}}}');
+    equal(parsed('```sh\n# *x*\n```\nafter'), 'pre{# *x*} p{after}');
+    equal(parsed('| a | b |\n|---|:-:|\n| 1 | x\\|y |'), 'table{tr{th{a}th{b}}tr{td{1}td{x|y}}}');
+});
+
+test('marks inside a line, and text that only looks like them', () => {
+    equal(parsed('**a** *b* ~~c~~ `*d*` \\*e\\*'), 'p{strong{a} em{b} del{c} code{*d*} *e*}');
+    equal(parsed('my_long_name and 2 * 3 * 4 #1'), 'p{my_long_name and 2 * 3 * 4 #1}');
+});
+
+test('only addresses of the web and of mail become links', () => {
+    equal(
+        parsed('See https://a.example/x_y_z.'),
+        'p{See a<https://a.example/x_y_z>{https://a.example/x_y_z}.}',
+    );
+    equal(parsed('[**w**](http://a.example/(1))'), 'p{a<http://a.example/(1)>{strong{w}}}');
+    equal(parsed('![logo](https://a.example/l.png)'), 'p{a<https://a.example/l.png>{logo}}');
+    for (const text of [
+        '[x](javascript:alert(1))',
+        '[x](/api2/json/a)',
+        '[x](data:text/html,a)',
+        '<b onclick=a>x</b>',
+    ])
+        equal(parseMarkdown(text), [{ tag: 'p', children: [text] }]);
+});
+
+test('deep nesting ends as plain text', () => {
+    equal(parsed('> '.repeat(5000)).split('blockquote').length < 12, true);
+    equal(parsed(`${'- '.repeat(5000)}x`).split('ul{').length < 12, true);
+});
