@@ -26,5 +26,5 @@ class BackupFileCases(BrowserCase):
         page.find(".side-panel td", "<b>notes")
         page.inspect("backup-files")
         self.assertEqual(page.run(FETCH, page.find(".side-panel td a", "Download")), "hello")
-        page.press("Backup /", ".side-panel")
+        page.press("/", ".side-panel")
         page.find(".side-panel td a", "tar.zst")

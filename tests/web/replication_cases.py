@@ -13,8 +13,7 @@ class ReplicationCases(BrowserCase):
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", VMID))))
         page.open(f"/guest/{VMID}/replication")
         page.press("Add")
-        page.fill("[name=target]", self.env.name)
-        page.find("[name=id]")
+        page.find(".note", "needs a second node")
         page.inspect("replication-add")
 
         # A single node has no valid target, so the job enters the file directly.

@@ -19,7 +19,7 @@ class Restores(BrowserCase):
         page.go("/guest/1890/backups")
         page.press(f"Actions for {volid}")
         page.press("Restore")
-        page.find(".side-panel [name=vmid]")
+        page.click(".side-panel [name=how][value=replace]")
         page.inspect("restore")
         page.press("Restore", ".side-panel")
         page.find("dialog", "Replace guest")

@@ -138,7 +138,8 @@ class Sections(BrowserCase):
         self.submit("Add")
         page.inspect("ha-resources")
         page.press("Rules", ".subtabs")
-        self.add(rule="paged", nodes=self.env.name)
+        self.add(rule="paged")
+        page.click("[name=nodes] [type=checkbox]")
         page.click("[name=resources] [value='vm:651']")
         self.assertEqual(page.all("[name=affinity]"), [])
         page.inspect("ha-rules")
@@ -157,14 +158,14 @@ class Sections(BrowserCase):
         self.page.inspect("settings")
         self.page.keep_notices()
         self.submit("Save")
-        self.page.find("td", "upper=99999")
+        self.page.find("td", "Highest id: 99999")
         self.page.press("Undo")
-        self.page.gone("td", "upper=99999")
+        self.page.gone("td", "99999")
         self.assertNotIn("next-id", self.env.rest.get("/cluster/options"))
 
     def test_the_other_lists(self) -> None:
         for address, text in (("/access/groups?add=1", "Comment"), ("/access/roles?add=1", "VM.Audit"),
-                              ("/access/realms", "pve"), ("/ha/status", "quorum"), ("/ha/groups?add=1", "Restricted"),
+                              ("/access/realms", "pve"), ("/ha/status", "Quorum"), ("/ha/groups?add=1", "Restricted"),
                               ("/ha/fencing?add=1", "Password"), (f"/node/{self.env.name}/network", "vmbr0")):
             self.page.go(address)
             self.page.find("#content", text)

@@ -29,6 +29,39 @@ export function isUnused(name: string): boolean {
     return stemOf(name) === 'unused';
 }
 
+export function isCloudInit(value: string): boolean {
+    return /(:|-)cloudinit(\.\w+)?(,|$)/.test(value);
+}
+
+export function isCd(value: string): boolean {
+    return /(^|,)media=cdrom(,|$)/.test(value) && !isCloudInit(value);
+}
+
+/** Returns a CD drive with another medium, and with its other settings. */
+export function withMedium(drive: string, iso: string): string {
+    const others = drive.split(',').filter((part) => part.includes('=') && !/^(file|size|media)=/.test(part));
+    return [iso || 'none', 'media=cdrom', ...others].join(',');
+}
+
+export function formatOfDisk(value: string): string {
+    return (/(?:^|,)format=(\w+)/.exec(value) ?? /\.(qcow2|vmdk)(?:,|$)/.exec(value))?.[1] ?? 'raw';
+}
+
+/** Tells whether a type of storage keeps disks as files, which have a choice of formats. */
+export function isFolderType(plugintype = ''): boolean {
+    return ['dir', 'nfs', 'cifs'].includes(plugintype);
+}
+
+export type HardwareCard = 'processor' | 'memory' | 'disks' | 'drives' | 'network' | 'devices' | 'system';
+
+export function cardOf(name: string, value = ''): HardwareCard {
+    if (/^(efidisk|tpmstate)\d$/.test(name)) return 'system';
+    if (isDisk(name)) return isCd(value) || isCloudInit(value) ? 'drives' : 'disks';
+    if (isDevice(name)) return stemOf(name) === 'net' ? 'network' : 'devices';
+    if (/^(memory|balloon|swap)$/.test(name)) return 'memory';
+    return /^(cores|sockets|vcpus|cpu\w*)$/.test(name) ? 'processor' : 'system';
+}
+
 export interface Disk {
     name: string;
     volume: string;

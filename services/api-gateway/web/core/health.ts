@@ -3,6 +3,7 @@ import { isGuest, type Resource } from './resource';
 import { share } from './units';
 
 const FULL = 0.9;
+const SAME_USAGE = 0.001;
 
 export interface Usage {
     used: number;
@@ -15,7 +16,26 @@ export function distinctStorages(resources: Resource[]): Resource[] {
     return [...new Map(available.map((one) => [one.shared ? one.name : one.id, one])).values()];
 }
 
-export function totalUsage(resources: Resource[]): Record<'cpu' | 'memory' | 'storage', Usage> {
+/** The API does not name file systems. Two folders on one have the same size, and nearly the same usage. */
+function shareSpace(a: Resource, b: Resource): boolean {
+    const isNear = a.node === b.node || Boolean(a.shared || b.shared);
+    return isNear && a.maxdisk === b.maxdisk && Math.abs(a.disk - b.disk) <= a.maxdisk * SAME_USAGE;
+}
+
+function spaceOf(storages: Resource[]): Usage {
+    const distinct = storages.filter((one) => storages.find((other) => shareSpace(one, other)) === one);
+    return distinct.reduce((all, one) => ({ used: all.used + one.disk, total: all.total + one.maxdisk }), {
+        used: 0,
+        total: 0,
+    });
+}
+
+export function holdsBackups({ type, content = '' }: Resource): boolean {
+    return type === 'storage' && content.split(',').includes('backup');
+}
+
+/** `storage` is the space for the disks of guests. A storage for both disks and backups counts in both figures. */
+export function totalUsage(resources: Resource[]): Record<'cpu' | 'memory' | 'storage' | 'backups', Usage> {
     const nodes = resources.filter(({ type, status }) => type === 'node' && status === 'online');
     const storages = distinctStorages(resources);
     const sum = (rows: Resource[], figure: (row: Resource) => number) =>
@@ -23,7 +43,8 @@ export function totalUsage(resources: Resource[]): Record<'cpu' | 'memory' | 'st
     return {
         cpu: { used: sum(nodes, (node) => node.cpu * node.maxcpu), total: sum(nodes, (node) => node.maxcpu) },
         memory: { used: sum(nodes, (node) => node.mem), total: sum(nodes, (node) => node.maxmem) },
-        storage: { used: sum(storages, (one) => one.disk), total: sum(storages, (one) => one.maxdisk) },
+        storage: spaceOf(storages.filter(({ content = 'images' }) => /images|rootdir/.test(content))),
+        backups: spaceOf(storages.filter(holdsBackups)),
     };
 }
 

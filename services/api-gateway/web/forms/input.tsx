@@ -62,10 +62,15 @@ export function Hint({ id, error, children }: { id: string; error?: string; chil
 }
 
 /** A short list is the browser's own. A longer one has a search. */
-function Select({ label, field, value, options, effective, attributes, onChange }: ControlProps) {
+function Select({ name, label, field, value, options, effective, attributes, onChange }: ControlProps) {
     const unset = { value: '', label: effective ? t('defaultIs', { value: effective }) : t('none') };
+    // In the settings of a guest, the default and the same value written out mean the same.
+    const isFixed = !field.required && (name.includes('.') || field.privileges);
+    const others = options.filter(
+        (option) => !isFixed || option.label !== effective || option.value === value,
+    );
     const known = value === '' || options.some((option) => option.value === value);
-    const all = [...(field.required ? [] : [unset]), ...(known ? [] : [{ value, label: value }]), ...options];
+    const all = [...(field.required ? [] : [unset]), ...(known ? [] : [{ value, label: value }]), ...others];
     if (options.length > SELECT_MAX) {
         const placeholder = field.required ? t('choose') : unset.label;
         return <Picker {...{ label, value, placeholder, attributes, onChange }} options={all} />;
@@ -209,7 +214,13 @@ function Control(props: ControlProps & { free: boolean }) {
     }
     if (name === 'expire') return <DateInput {...props} />;
     if (props.free)
-        return <Picker {...{ label, value, options, attributes, onChange }} placeholder={effective} free />;
+        return (
+            <Picker
+                {...{ label, value, options, attributes, onChange }}
+                placeholder={effective || (options.length > 0 ? t('choose') : '')}
+                free
+            />
+        );
     const isClosed = (props.choices ?? field.values) && !field.format?.endsWith('-list');
     return isClosed ? <Select {...props} /> : <TextInput {...props} />;
 }

@@ -24,7 +24,13 @@ export function Split({ panel, children }: { panel?: ComponentChildren; children
     );
 }
 
-export function Panel(props: { title: string; onClose: () => void; children: ComponentChildren }) {
+/** A wide panel takes the content's place on every screen. */
+export function Panel(props: {
+    title: string;
+    wide?: boolean;
+    onClose: () => void;
+    children: ComponentChildren;
+}) {
     const box = useRef<HTMLElement>(null);
     useEffect(() => {
         const opener = document.activeElement as HTMLElement | null;
@@ -37,7 +43,13 @@ export function Panel(props: { title: string; onClose: () => void; children: Com
         props.onClose();
     };
     return (
-        <section class="side-panel" aria-label={props.title} tabIndex={-1} ref={box} onKeyDown={onKeyDown}>
+        <section
+            class={props.wide ? 'side-panel wide' : 'side-panel'}
+            aria-label={props.title}
+            tabIndex={-1}
+            ref={box}
+            onKeyDown={onKeyDown}
+        >
             <div class="row">
                 <h2 class="grow">{props.title}</h2>
                 <Button kind="bare" icon="x" label={t('close')} onClick={props.onClose} />

@@ -58,7 +58,6 @@ function PropertyInputs(props: InputProps) {
 }
 
 export function Parameter(props: InputProps) {
-    if (!props.field.parts || props.choices) return <Input {...props} />;
-    const parts = <PropertyInputs {...props} />;
-    return props.name === 'prune-backups' ? <Retention {...props}>{parts}</Retention> : parts;
+    const inputs = props.field.parts && !props.choices ? <PropertyInputs {...props} /> : <Input {...props} />;
+    return props.name === 'prune-backups' ? <Retention {...props}>{inputs}</Retention> : inputs;
 }

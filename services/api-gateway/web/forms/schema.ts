@@ -25,15 +25,15 @@ export function schemaOf(method: string): MethodSchema {
     return forms.methods[method];
 }
 
-// The API describes the start order as plain text, but it is a property string.
-const STARTUP: Fields = {
-    order: { type: 'integer', defaultKey: true },
-    up: { type: 'integer', default: 0 },
-    down: { type: 'integer' },
+// The API describes these settings of guests as plain text, but they are property strings.
+const COUNT: Field = { type: 'integer', default: 0 };
+const MORE_PARTS: Record<string, Fields> = {
+    startup: { order: { type: 'integer', defaultKey: true }, up: COUNT, down: { type: 'integer' } },
+    'snapshot-schedule': { hourly: COUNT, daily: COUNT, weekly: COUNT, monthly: COUNT },
 };
-forms.parts.startup = STARTUP;
+Object.assign(forms.parts, MORE_PARTS);
 for (const { fields } of Object.values(forms.methods)) {
-    if (fields.startup?.format === 'pve-startup-order') fields.startup.parts = 'startup';
+    for (const name of Object.keys(MORE_PARTS)) if (fields[name]) fields[name].parts ??= name;
 }
 
 export function partsOf(field: Field | undefined): Fields {
@@ -82,6 +82,7 @@ export function effectiveOf(name: string, field: Field | undefined): string {
 export function usefulHelp(name: string, field: Field): string {
     const own = lookUp(hints, name);
     if (own) return own.length > 0 ? inLanguage(own) : '';
+    if (field.values && lookUp(valueWords, name)) return ''; // the words of its values say it better
     return addsToLabel(field.help ?? '', `${name} ${lookUp(labels, name)?.[0] ?? ''}`) ? helpOf(field) : '';
 }
 

@@ -10,6 +10,7 @@ import { Button } from '../ui/button';
 import { confirm, type Question } from '../ui/dialog';
 import type { IconName } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
+import { Note } from '../ui/note';
 import { Empty, Loaded, Table, type Column } from '../ui/parts';
 import { t as common } from '../words/common';
 import { t } from '../words/forms';
@@ -32,6 +33,18 @@ export interface RowAction {
     note?: string;
     form?: (row: Row) => Omit<FormSpec, 'title'>;
     view?: (row: Row) => ComponentChildren;
+    /** The view takes the whole width, in place of the list. */
+    wide?: boolean;
+    /** Runs at once, in place of a panel. */
+    run?: (row: Row) => void;
+    refusal?: string;
+}
+
+/** The controls of a row, for a layout of your own. */
+export interface RowControls {
+    menu: (row: Row) => ComponentChildren;
+    /** The action with this name as a button, if it applies. */
+    button: (row: Row, name: string) => ComponentChildren;
 }
 
 export interface SectionProps {
@@ -50,6 +63,12 @@ export interface SectionProps {
     order?: (a: Row, b: Row) => number;
     /** Names of fields, or columns of your own. The first opens the entry. */
     columns: (string | Column<Row>)[];
+    /** Draws the rows in place of the table. */
+    layout?: (rows: Row[], controls: RowControls) => ComponentChildren;
+    /** The name of a row in headings and questions; by default its id. */
+    nameOf?: (row: Row) => string;
+    /** Why the user may not edit or delete a row, where `needs` cannot tell. */
+    refusal?: (row: Row) => string | undefined;
     /** The inputs to show first. */
     first?: string[];
     /** The path and the privilege that changes need. */
@@ -73,7 +92,9 @@ export interface SectionProps {
 
 const itemOf = (section: SectionProps) => section.item ?? `${section.api}/{${section.id}}`;
 const idOf = (section: SectionProps, row: Row) => toText(row[section.id]);
-const refusalOf = (section: SectionProps) => section.needs && lacks(...section.needs);
+const nameOf = (section: SectionProps, row: Row) => section.nameOf?.(row) ?? idOf(section, row);
+const refusalOf = (section: SectionProps, row?: Row) =>
+    (row && section.refusal?.(row)) ?? (section.needs && lacks(...section.needs));
 
 /** Returns the parameters that name an entry. The last one in its path takes the id. */
 function addressOf(section: SectionProps, row: Row): Record<string, string | number> {
@@ -105,11 +126,11 @@ function editForm(section: SectionProps, row: Row): FormSpec | undefined {
     const reread = async () => (hasForm(get) ? { ...row, ...(await request<Row>(get, address)) } : row);
     const type = schemaOf(method).fields.type?.required ? { type: toText(row.type) } : undefined;
     const fixed = { ...address, ...type };
-    return { title: idOf(section, row), first: section.first, fixed, reread, ...own, method };
+    return { title: nameOf(section, row), first: section.first, fixed, reread, ...own, method };
 }
 
 function EditPanel({ form }: { form: FormSpec }) {
-    const entry = useLoad(form.title, async () => toValues((await form.reread?.()) ?? {}));
+    const entry = useLoad('entry', async () => toValues((await form.reread?.()) ?? {}));
     return (
         <Panel title={form.title} onClose={closePanel}>
             <Loaded from={entry}>
@@ -123,7 +144,7 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
     const own = section.remove?.(row);
     const method = `DELETE ${itemOf(section)}`;
     if (own === false || !(own?.call || hasForm(method))) return [];
-    const name = idOf(section, row);
+    const name = nameOf(section, row);
     const run = async () => {
         const question = {
             title: t('deleteQuestion', { name }),
@@ -142,15 +163,21 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
             icon: 'trash',
             label: own?.verb ?? common('delete'),
             destroys: true,
-            refusal: refusalOf(section),
+            refusal: refusalOf(section, row),
             run,
         },
     ];
 }
 
+function itemOfAction(section: SectionProps, action: RowAction, row: Row): MenuItem {
+    const { name, icon, label, refusal } = action;
+    const run = () => (action.run ? action.run(row) : openPanel({ action: name, for: idOf(section, row) }));
+    return { icon, label, refusal, run };
+}
+
 function menuOf(section: SectionProps, row: Row): MenuItem[] {
     const id = idOf(section, row);
-    const refusal = refusalOf(section);
+    const refusal = refusalOf(section, row);
     const edit: MenuItem = {
         icon: 'edit',
         label: common('edit'),
@@ -159,8 +186,31 @@ function menuOf(section: SectionProps, row: Row): MenuItem[] {
     };
     const actions = (section.actions ?? [])
         .filter((action) => action.applies?.(row) ?? true)
-        .map(({ name, icon, label }) => ({ icon, label, run: () => openPanel({ action: name, for: id }) }));
+        .map((action) => itemOfAction(section, action, row));
     return [...(editForm(section, row) ? [edit] : []), ...actions, ...removeItem(section, row)];
+}
+
+function controlsOf(section: SectionProps): RowControls {
+    return {
+        menu: (row) =>
+            menuOf(section, row).length > 0 && (
+                <Menu
+                    label={t('actionsFor', { name: idOf(section, row) })}
+                    items={() => menuOf(section, row)}
+                />
+            ),
+        button: (row, name) => {
+            const action = section.actions?.find((one) => one.name === name && (one.applies?.(row) ?? true));
+            const item = action && itemOfAction(section, action, row);
+            return (
+                item && (
+                    <Button refusal={item.refusal} onClick={item.run}>
+                        {item.label}
+                    </Button>
+                )
+            );
+        },
+    };
 }
 
 function columnsOf(section: SectionProps, rows: Row[]): Column<Row>[] {
@@ -170,19 +220,15 @@ function columnsOf(section: SectionProps, rows: Row[]): Column<Row>[] {
     });
     const name = (row: Row) => {
         if (section.link) return <a href={section.link(row)}>{first.cell(row)}</a>;
-        if (refusalOf(section) || !editForm(section, row)) return first.cell(row);
+        if (refusalOf(section, row) || !editForm(section, row)) return first.cell(row);
         return (
             <button type="button" class="link" onClick={() => openPanel({ edit: idOf(section, row) })}>
                 {first.cell(row)}
             </button>
         );
     };
-    const menu = (row: Row) =>
-        menuOf(section, row).length > 0 && (
-            <Menu label={t('actionsFor', { name: idOf(section, row) })} items={() => menuOf(section, row)} />
-        );
     const menus = rows.some((row) => menuOf(section, row).length > 0)
-        ? [{ title: common('actions'), cell: menu }]
+        ? [{ title: common('actions'), cell: controlsOf(section).menu }]
         : [];
     return [{ ...first, cell: name }, ...others, ...menus];
 }
@@ -193,19 +239,19 @@ function panelOf(section: SectionProps, rows: Row[]): ComponentChildren {
     if (adding) return <FormPanel {...adding} onClose={closePanel} />;
     const row = rows.find((other) => idOf(section, other) === (params.get('edit') ?? params.get('for')));
     const editing = row && params.has('edit') && editForm(section, row);
-    if (editing) return <EditPanel key={editing.title} form={editing} />;
+    if (editing) return <EditPanel key={idOf(section, row)} form={editing} />;
     const action = section.actions?.find(({ name }) => name === params.get('action'));
     if (!row || !action) return section.panel;
-    const title = `${action.label} · ${idOf(section, row)}`;
+    const title = `${action.label} · ${nameOf(section, row)}`;
     if (action.form) {
         return (
             <FormPanel title={title} verb={action.label} {...action.form(row)} onClose={closePanel}>
-                {action.note && <p class="warn">{action.note}</p>}
+                {action.note && <Note text={action.note} />}
             </FormPanel>
         );
     }
     return (
-        <Panel key={title} title={title} onClose={closePanel}>
+        <Panel key={idOf(section, row) + action.name} title={title} wide={action.wide} onClose={closePanel}>
             {action.view?.(row)}
         </Panel>
     );
@@ -218,6 +264,16 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
     const found = rows
         .filter((row) => Object.values(row).some((value) => toText(value).toLowerCase().includes(filter)))
         .sort(section.order ?? ((a, b) => order.compare(idOf(section, a), idOf(section, b))));
+    if (section.layout)
+        return (
+            <>
+                {found.length > 0 ? (
+                    section.layout(found, controlsOf(section))
+                ) : (
+                    <Empty title={t('noMatch')} />
+                )}
+            </>
+        );
     const shown = found.slice(0, limit);
     if (rows.length === 0) return <Empty title={t('noEntries')} text={section.empty} />;
     return (
@@ -238,9 +294,9 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
 }
 
 export function Section(section: SectionProps) {
-    const { title, api, params, read, children } = section;
+    const { api, params, read, children } = section;
     const rows = useFresh(
-        JSON.stringify([title, api, params]),
+        JSON.stringify([api, params]),
         read ?? (() => request<Row[]>(`GET ${api}`, params)),
     );
     return (

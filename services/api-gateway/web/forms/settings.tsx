@@ -1,16 +1,18 @@
 // The settings of one thing as a table. Each opens its own small form in the side panel.
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { query } from '../app/router';
-import { fieldOf, isOn, toText, type Field, type Values } from '../core/schema';
-import { Menu, type MenuItem } from '../ui/menu';
+import { searchOptions } from '../core/choice';
+import { fieldOf, type Values } from '../core/schema';
+import { Button } from '../ui/button';
 import { Table, type Column } from '../ui/parts';
 import { t as common } from '../words/common';
 import { t } from '../words/forms';
 import type { Row } from './data';
+import { describeValue } from './describe';
 import { FormPanel } from './form';
-import { decode } from './input';
 import { closePanel, openPanel, Split } from './panel';
-import { labelOf, schemaOf } from './schema';
+import { helpOf, labelOf, schemaOf } from './schema';
 import type { FormSpec } from './use-form';
 
 export interface SettingsProps {
@@ -19,91 +21,132 @@ export interface SettingsProps {
     method: string;
     fixed?: FormSpec['fixed'];
     names: string[];
+    /** With it, the other settings are under "Advanced" while they are not set. */
+    first?: string[];
     values: Values;
     reread: () => Promise<Row>;
     /** For each setting that waits for a restart, the value that is still in effect. */
     pending?: Values;
-    refusal?: string;
-    /** Further entries for the menu of a setting. */
-    menu?: (name: string) => MenuItem[];
+    revert?: (name: string) => void;
+    /** Why the user may change no setting, or not this one. */
+    refusal?: string | ((name: string) => string | undefined);
+    /** Changes the form of a setting. */
+    form?: (name: string) => Partial<FormSpec>;
+    /** Replaces the words for a value. */
+    describe?: (name: string, value: string) => string | false;
     /** Shown above the table. */
     children?: ComponentChildren;
     /** Shown while no setting is being edited. */
     panel?: ComponentChildren;
 }
 
-function describe(field: Field | undefined, value: string): string {
-    if (value === '') return t('notSet');
-    if (field?.secret) return '••••••••';
-    if (field?.type === 'boolean') return common(isOn(value) ? 'yes' : 'no');
-    return field?.parts ? value.replaceAll(',', ', ') : decode(field, value);
+const MADE_BY_ATOLL = ['smbios1', 'vmgenid', 'pci-layout'];
+
+const fieldIn = ({ method }: SettingsProps, name: string) => fieldOf(schemaOf(method).fields, name);
+const isEditable = (props: SettingsProps, name: string) =>
+    !(fieldIn(props, name) ?? { unbuilt: true }).unbuilt;
+const refusalOf = ({ refusal }: SettingsProps, name: string) =>
+    typeof refusal === 'function' ? refusal(name) : refusal;
+
+function Value({ of: props, name }: { of: SettingsProps; name: string }) {
+    const words = (value = '') =>
+        props.describe?.(name, value) || describeValue(name, fieldIn(props, name), value);
+    const active = props.pending?.[name];
+    const value = active ?? props.values[name];
+    return (
+        <div class="setting-value">
+            <span class={value ? undefined : 'muted'}>{words(value)}</span>
+            {active !== undefined && (
+                <div class="row">
+                    <span class="setting-pending">{t('pending', { value: words(props.values[name]) })}</span>
+                    <Button
+                        icon="restart"
+                        refusal={refusalOf(props, name)}
+                        onClick={() => props.revert?.(name)}
+                    >
+                        {t('revert')}
+                    </Button>
+                </div>
+            )}
+        </div>
+    );
 }
 
-function Value({ field, value, active }: { field?: Field; value: string; active?: string }) {
-    const fallback =
-        field?.default === undefined
-            ? t('notSet')
-            : t('defaultIs', { value: describe(field, toText(field.default)) });
-    return (
-        <span class="setting-value">
-            {value === '' ? <span class="muted">{fallback}</span> : describe(field, value)}
-            {active !== undefined && (
-                <small class="setting-pending">{t('pending', { value: describe(field, active) })}</small>
+function columnsOf(props: SettingsProps, advanced: boolean): Column<string>[] {
+    const label = (name: string) => (
+        <>
+            {refusalOf(props, name) || !isEditable(props, name) ? (
+                labelOf(name)
+            ) : (
+                <button type="button" class="link" onClick={() => openPanel({ edit: name })}>
+                    {labelOf(name)}
+                </button>
             )}
-        </span>
+            {advanced && labelOf(name) !== name && <code class="muted desktop"> {name}</code>}
+        </>
+    );
+    const edit = (name: string) =>
+        isEditable(props, name) && (
+            <Button
+                kind="bare"
+                icon="edit"
+                label={`${common('edit')} ${labelOf(name)}`}
+                refusal={refusalOf(props, name)}
+                onClick={() => openPanel({ edit: name })}
+            />
+        );
+    return [
+        { title: t('setting'), cell: label },
+        { title: t('value'), cell: (name) => <Value of={props} name={name} /> },
+        { title: common('edit'), cell: edit },
+    ];
+}
+
+function RareSettings({ of: props, names }: { of: SettingsProps; names: string[] }) {
+    const [filter, setFilter] = useState('');
+    const options = names.map((name) => {
+        const field = fieldIn(props, name);
+        return { value: name, label: labelOf(name), detail: field && helpOf(field) };
+    });
+    const title = t('advanced', { count: names.length });
+    return (
+        <details class="card form-more settings-list section-list settings-rare">
+            <summary>{title}</summary>
+            <input
+                type="search"
+                class="filter"
+                aria-label={t('findOption')}
+                placeholder={t('findOption')}
+                onInput={(event) => setFilter(event.currentTarget.value)}
+            />
+            <Table
+                label={title}
+                columns={columnsOf(props, true)}
+                rows={searchOptions(options, filter).map(({ value }) => value)}
+                empty={t('noMatch')}
+            />
+        </details>
     );
 }
 
 export function Settings(props: SettingsProps) {
-    const { title, method, fixed, names, values, reread, pending, refusal } = props;
-    const { fields } = schemaOf(method);
-    const isEditable = (name: string) => {
-        const field = fieldOf(fields, name);
-        return field !== undefined && !field.unbuilt && !/^unused\d/.test(name);
-    };
-    const menu = (name: string): MenuItem[] => {
-        const edit: MenuItem = {
-            icon: 'edit',
-            label: common('edit'),
-            refusal,
-            run: () => openPanel({ edit: name }),
-        };
-        return [...(isEditable(name) ? [edit] : []), ...(props.menu?.(name) ?? [])];
-    };
-    const label = (name: string) =>
-        refusal || !isEditable(name) ? (
-            labelOf(name)
-        ) : (
-            <button type="button" class="link" onClick={() => openPanel({ edit: name })}>
-                {labelOf(name)}
-            </button>
-        );
-    const columns: Column<string>[] = [
-        { title: t('setting'), cell: label },
-        {
-            title: t('value'),
-            cell: (name) => (
-                <Value field={fieldOf(fields, name)} value={values[name] ?? ''} active={pending?.[name]} />
-            ),
-        },
-        {
-            title: common('actions'),
-            cell: (name) =>
-                menu(name).length > 0 && (
-                    <Menu label={t('actionsFor', { name: labelOf(name) })} items={() => menu(name)} />
-                ),
-        },
-    ];
+    const { title, method, fixed, names, first = names, values, reread, pending = {} } = props;
+    const isMain = (name: string) =>
+        first.includes(name) || name in pending || (Boolean(values[name]) && !MADE_BY_ATOLL.includes(name));
+    const rare = names.filter((name) => !isMain(name));
     const editing = query.value.get('edit') ?? '';
     const form = { method, fixed, reread, title: labelOf(editing), only: [editing], current: values };
-    const isOpen = names.includes(editing) && isEditable(editing);
+    const panel = names.includes(editing) && isEditable(props, editing) && (
+        <FormPanel {...form} {...props.form?.(editing)} onClose={closePanel} />
+    );
     return (
-        <Split panel={isOpen ? <FormPanel {...form} onClose={closePanel} /> : props.panel}>
+        <Split panel={panel || props.panel}>
             <div class="page">
                 {props.children}
                 <div class="card section-list settings-list">
-                    <Table label={title} columns={columns} rows={names} />
+                    <Table label={title} columns={columnsOf(props, false)} rows={names.filter(isMain)} />
                 </div>
+                {rare.length > 0 && <RareSettings of={props} names={rare} />}
             </div>
         </Split>
     );

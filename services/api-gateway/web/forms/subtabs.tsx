@@ -10,23 +10,38 @@ export interface Subtab {
     view: (props: object) => ComponentChildren;
 }
 
-/** Shows the tab with the name `current`, or the first one. */
-export function Subtabs(props: { label: string; base: string; tabs: Subtab[]; current?: string }) {
-    const { label, base, tabs, current = tabs[0].name } = props;
+/** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
+export function SubtabLinks(props: {
+    label: string;
+    links: { href: string; title: string }[];
+    current: string;
+}) {
+    return (
+        <nav class="subtabs" aria-label={props.label}>
+            {props.links.map(({ href, title }) => (
+                <a key={href} href={href} aria-current={href === props.current ? 'page' : undefined}>
+                    {title}
+                </a>
+            ))}
+        </nav>
+    );
+}
+
+/** Shows the tab with the name `current`, or the first one. `row` replaces the row of links. */
+export function Subtabs(props: {
+    label: string;
+    base: string;
+    tabs: Subtab[];
+    current?: string;
+    row?: (props: { current: string }) => ComponentChildren;
+}) {
+    const { label, base, tabs, current = tabs[0].name, row: Row } = props;
     const View = tabs.find(({ name }) => name === current)?.view;
+    const links = tabs.map(({ name, title }) => ({ href: `${base}/${name}`, title }));
+    const address = `${base}/${current}`;
     return (
         <>
-            <nav class="subtabs" aria-label={label}>
-                {tabs.map(({ name, title }) => (
-                    <a
-                        key={name}
-                        href={`${base}/${name}`}
-                        aria-current={name === current ? 'page' : undefined}
-                    >
-                        {title}
-                    </a>
-                ))}
-            </nav>
+            {Row ? <Row current={address} /> : <SubtabLinks {...{ label, links }} current={address} />}
             {View ? <View key={current} /> : <Empty title={t('notFound')} />}
         </>
     );

@@ -5,6 +5,7 @@ import { loaded, resourcesOf } from '../app/resources';
 import { mayAnywhere, permissions } from '../app/rights';
 import { path } from '../app/router';
 import { matchRoute } from '../core/route';
+import { firstRow } from '../core/tabs';
 import { addressOf, places, type Place } from '../places/places';
 import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
 import { t as common } from '../words/common';
@@ -23,9 +24,13 @@ function DatacenterHead({ current }: { current: Place }) {
         running: formatNumber(guests.filter((guest) => guest.status === 'running').length),
         guests: formatNumber(guests.length),
     };
-    const tabs = listedPlaces()
+    const tabs = firstRow(listedPlaces(), addressOf)
         .filter((place) => place.tab)
-        .map((place) => ({ href: addressOf(place), label: place.title!(), current: place === current }));
+        .map((place) => ({
+            href: addressOf(place),
+            label: place.title!(),
+            current: place === current || addressOf(place) === current.under,
+        }));
     return (
         <>
             <Head title={common('datacenter')} detail={t('counts', counts)} />

@@ -2,8 +2,12 @@
 import { call } from '../app/api';
 import { toText } from '../core/schema';
 import type { Row } from '../forms/data';
+import { labelOf, wordFor } from '../forms/schema';
 import { Section } from '../forms/section';
+import type { FormSpec } from '../forms/use-form';
+import { t as access } from '../words/access';
 import { t } from '../words/sections';
+import { pathChoices } from './access-paths';
 
 const SUBJECTS: Record<string, string> = { user: 'users', group: 'groups', token: 'tokens' };
 
@@ -17,7 +21,31 @@ function removal(row: Row) {
     };
 }
 
+function who(row: Row) {
+    return (
+        <>
+            {toText(row.ugid)}
+            <small class="muted instead-of-columns">{toText(row.roleid)}</small>
+        </>
+    );
+}
+
+function grantForm(): Partial<FormSpec> {
+    const kinds = Object.entries(SUBJECTS);
+    return {
+        method: 'PUT /access/acl',
+        extra: { subject: { type: 'string', required: true } },
+        initial: { subject: 'user' },
+        choices: { subject: kinds.map(([value]) => ({ value, label: wordFor('type', value) })) },
+        suggestions: { path: pathChoices() },
+        absent: ({ subject }) => kinds.filter(([kind]) => kind !== subject).map(([, name]) => name),
+        labels: { path: access('on'), subject: access('for') },
+        help: { path: '' },
+    };
+}
+
 export function Permissions({ path }: { path?: string }) {
+    const role = { title: labelOf('roleid'), cell: (row: Row) => toText(row.roleid), minor: true };
     const read = async () =>
         (await call('GET /access/acl', {}))
             .filter((entry) => !path || entry.path === path)
@@ -29,10 +57,16 @@ export function Permissions({ path }: { path?: string }) {
             id="id"
             params={path ? { path } : undefined}
             read={read}
-            columns={['ugid', 'roleid', ...(path ? [] : ['path']), 'type', 'propagate']}
-            first={['path', 'users', 'groups', 'tokens', 'roles', 'propagate']}
+            columns={[
+                { title: access('who'), cell: who },
+                ...(path ? [] : ['path']),
+                role,
+                'type',
+                'propagate',
+            ]}
+            first={['path', 'subject', 'users', 'groups', 'tokens', 'roles', 'propagate']}
             empty={t(path ? 'noPermissionsHere' : 'noPermissions')}
-            add={{ method: 'PUT /access/acl' }}
+            add={grantForm()}
             remove={removal}
         />
     );

@@ -12,6 +12,7 @@ import { Subtabs } from '../forms/subtabs';
 import { Card, Facts } from '../ui/parts';
 import { t as eventWords } from '../words/event-keys';
 import { t } from '../words/sections';
+import { pathChoices } from './access-paths';
 import { Permissions } from './access-permissions';
 import EventKeys from './event-keys';
 import type { PlaceProps } from './places';
@@ -125,6 +126,7 @@ function Tokens() {
             add={{
                 initial: { userid: session.value?.username ?? '' },
                 choices: { userid: users.map((user) => user.userid ?? '') },
+                help: { userid: '' },
                 result: showSecret,
             }}
             edit={(row) => ({
@@ -158,6 +160,7 @@ function showPrivileges(answer: unknown) {
 }
 
 function Check() {
+    const users = useLoad('users', () => call('GET /access/users', {})).data ?? [];
     return (
         <div class="page">
             <Card title={t('checkTitle')}>
@@ -166,6 +169,7 @@ function Check() {
                     verb={t('check')}
                     method="GET /access/permissions"
                     first={['userid', 'path']}
+                    suggestions={{ path: pathChoices(), userid: users.map(({ userid = '' }) => userid) }}
                     initial={{ userid: session.value?.username ?? '' }}
                     result={showPrivileges}
                     onClose={() => go('/access')}

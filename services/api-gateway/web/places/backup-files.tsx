@@ -2,16 +2,20 @@
 import { useState } from 'preact/hooks';
 import { request } from '../app/api';
 import { useLoad } from '../app/use-api';
+import { wrapperAmong } from '../core/backup';
 import { encodeRequest } from '../core/request';
 import { isOn } from '../core/schema';
 import { formatValue } from '../forms/answer';
 import { Button } from '../ui/button';
+import { Icon } from '../ui/icon';
 import { Loaded, Table, type Column } from '../ui/parts';
 import { t } from '../words/backup-files';
+import './timeline.css';
 
 const FILES = '/nodes/{node}/storage/{storage}/file-restore';
 const LIST_TIMEOUT_MS = 610_000;
 const ROWS_MAX = 300;
+const FILTER_FROM = 15;
 
 type Backup = { node: string; storage: string; volume: string };
 type Folder = { text: string; filepath: string };
@@ -50,18 +54,27 @@ function Entries({
     open: (to: Folder) => void;
 }) {
     const [filter, setFilter] = useState('');
-    const matching = entries.filter((entry) => entry.text.toLowerCase().includes(filter.toLowerCase()));
+    const matching = entries
+        .filter((entry) => entry.text.toLowerCase().includes(filter.toLowerCase()))
+        .sort((a, b) => Number(isOn(a.leaf)) - Number(isOn(b.leaf)));
     const nameOf = (entry: Entry) =>
         isOn(entry.leaf) ? (
-            entry.text
-        ) : (
-            <Button kind="bare" icon="right" onClick={() => open(entry)}>
+            <span class="name">
+                <Icon name="template" tone="off" />
                 {entry.text}
-            </Button>
+            </span>
+        ) : (
+            <button type="button" class="link name" onClick={() => open(entry)}>
+                <Icon name="folder" />
+                {entry.text}
+            </button>
         );
     const columns: Column<Entry>[] = [
         { title: t('name'), cell: nameOf },
-        { title: t('size'), cell: ({ size }) => size !== undefined && formatValue('size', size) },
+        {
+            title: t('size'),
+            cell: ({ size, leaf }) => isOn(leaf) && size !== undefined && formatValue('size', size),
+        },
         {
             title: t('changed'),
             cell: ({ mtime }) => mtime !== undefined && formatValue('ctime', mtime),
@@ -71,8 +84,9 @@ function Entries({
     ];
     return (
         <>
-            {entries.length > ROWS_MAX && (
+            {entries.length > FILTER_FROM && (
                 <input
+                    class="filter"
                     type="search"
                     aria-label={t('filter')}
                     placeholder={t('filter')}
@@ -92,24 +106,44 @@ function Entries({
     );
 }
 
+function list(backup: Backup, filepath: string): Promise<Entry[]> {
+    const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
+    return request<Entry[]>(`GET ${FILES}/list`, { ...backup, filepath }, { signal });
+}
+
+/** Lists the root of the guest's files. With several disks or partitions, the user chooses among them. */
+async function listRoot(backup: Backup): Promise<Entry[]> {
+    const above: string[] = [];
+    let entries = await list(backup, '/');
+    for (let next = wrapperAmong(above, entries); next; next = wrapperAmong(above, entries)) {
+        // A disk without a known file system can still be downloaded.
+        const inner = await list(backup, next.filepath).catch(() => []);
+        if (inner.length === 0) break;
+        above.push(next.text);
+        entries = inner;
+    }
+    return entries;
+}
+
 export function BackupFiles(backup: Backup) {
     const [trail, setTrail] = useState<Folder[]>([]);
-    const folders = [{ text: t('top'), filepath: '/' }, ...trail];
-    const { filepath } = folders[trail.length];
+    const filepath = trail.at(-1)?.filepath ?? '';
     const listing = useLoad(`${backup.volume} ${filepath}`, () =>
-        request<Entry[]>(
-            `GET ${FILES}/list`,
-            { ...backup, filepath },
-            { signal: AbortSignal.timeout(LIST_TIMEOUT_MS) },
-        ),
+        filepath ? list(backup, filepath) : listRoot(backup),
     );
     return (
-        <>
-            <nav aria-label={t('path')}>
-                {folders.map((folder, depth) => (
-                    <Button kind="bare" onClick={() => setTrail(trail.slice(0, depth))}>
-                        {folder.text} /
-                    </Button>
+        <div class="stack files">
+            <nav class="row files-path" aria-label={t('path')}>
+                <Button kind="bare" icon="folder" onClick={() => setTrail([])}>
+                    /
+                </Button>
+                {trail.map((folder, depth) => (
+                    <>
+                        <Icon name="right" tone="off" />
+                        <Button kind="bare" onClick={() => setTrail(trail.slice(0, depth + 1))}>
+                            {folder.text}
+                        </Button>
+                    </>
                 ))}
             </nav>
             {listing.data === undefined && listing.error === undefined && <p class="muted">{t('waiting')}</p>}
@@ -122,6 +156,6 @@ export function BackupFiles(backup: Backup) {
                     />
                 )}
             </Loaded>
-        </>
+        </div>
     );
 }

@@ -2,28 +2,28 @@
 import { call, request } from '../app/api';
 import { findGuest } from '../app/resources';
 import { lacks } from '../app/rights';
+import { query } from '../app/router';
 import { useCall } from '../app/use-api';
 import { isOn, toText } from '../core/schema';
 import { placeOfTask } from '../core/task';
-import { storageNames } from '../forms/choices';
 import { runChange, useFresh, type Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
-import type { FormSpec } from '../forms/use-form';
 import type { Api } from '../gen/api';
 import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
+import { t as forms } from '../words/forms';
 import { t } from '../words/backup-jobs';
 import { formatTime } from '../words/format';
 import type { PlaceProps } from './places';
-import { SchedulePreview } from './schedule-preview';
+import { jobForm, proposedJob, selectionOfJob } from './backup-job-form';
+import { BackupTabs } from './backup-tabs';
 
 type Run = Api['GET /cluster/backup-info/runs']['out'][number];
 
 const RUNS_MS = 3000;
-const TIMING = ['id', 'schedule', 'storage', 'all', 'pool', 'vmid'];
 
 const useRuns = () => useFresh('runs', () => call('GET /cluster/backup-info/runs', {}), RUNS_MS);
 const hasFailed = (run: Run) => run.result === 'failed' || run.result === 'missed';
@@ -59,7 +59,8 @@ function toFormValues(job: Row): Row {
             .map(([key, part]) => `${key}=${toText(part)}`)
             .join(',');
     };
-    return Object.fromEntries(Object.entries(job).map(([name, value]) => [name, text(value)]));
+    const values = Object.entries(job).map(([name, value]) => [name, text(value)]);
+    return { ...Object.fromEntries(values), selection: selectionOfJob(job) };
 }
 
 function Volumes({ id }: { id: string }) {
@@ -84,13 +85,7 @@ function Volumes({ id }: { id: string }) {
 function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
     const api = kind === 'jobs' ? '/cluster/backup' : '/cluster/jobs/restore-test';
     const runs = useRuns().data ?? [];
-    const form: Partial<FormSpec> = {
-        choices: { storage: storageNames(undefined, 'backup') },
-        labels: { vmid: t('guests'), all: t('allGuests') },
-        hide: ['starttime', 'dow'],
-        preview: (values) => <SchedulePreview schedule={values.schedule ?? ''} />,
-    };
-    const proposed = { schedule: '02:00', storage: storageNames(undefined, 'backup')[0] ?? '' };
+    const form = jobForm(kind);
     const lastRun = (job: Row) => {
         const own = runs.filter((run) => run.id === job.id);
         const run = own.find(({ status }) => status !== 'idle') ?? own.find(hasFailed) ?? own[0];
@@ -117,22 +112,16 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
             id="id"
             columns={[
                 'id',
-                'schedule',
+                { title: labelOf('schedule'), cell: (job) => forms.known(toText(job.schedule)) },
                 { title: t('nextRun'), cell: nextRun, minor: true },
                 { title: t('guests'), cell: selectionOf, minor: true },
                 'storage',
                 { title: t('lastRun'), cell: lastRun },
                 { title: t('start'), cell: runNow, minor: true },
             ]}
-            first={[
-                ...TIMING,
-                ...(kind === 'jobs' ? ['mode', 'compress', 'prune-backups'] : ['target-storage']),
-                'mailto',
-                'enabled',
-            ]}
             needs={['/', 'Sys.Modify']}
             empty={t(kind === 'jobs' ? 'noJobs' : 'noTests')}
-            add={{ ...form, initial: { ...proposed, compress: 'zstd' } }}
+            add={{ ...form, initial: proposedJob(query.value.get('for') ?? '') }}
             edit={({ id }) => ({
                 ...form,
                 reread: async () => toFormValues(await request<Row>(`GET ${api}/{id}`, { id: toText(id) })),
@@ -200,5 +189,7 @@ export default function BackupJobsPlace({ params }: PlaceProps) {
         title: t(name),
         view: views[name],
     }));
-    return <Subtabs label={t('jobs')} base="/backup-jobs" tabs={tabs} current={params.tab} />;
+    return (
+        <Subtabs label={t('jobs')} base="/backup-jobs" tabs={tabs} current={params.tab} row={BackupTabs} />
+    );
 }

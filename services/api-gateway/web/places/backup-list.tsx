@@ -1,6 +1,6 @@
-// A list of backups, newest first, for a storage or a guest.
-import type { ComponentChildren } from 'preact';
+// A list of backups, newest first, for a storage. The time line of a guest shares its actions.
 import { call, request } from '../app/api';
+import { findGuest } from '../app/resources';
 import { query } from '../app/router';
 import { isOn, toText } from '../core/schema';
 import { formatValue } from '../forms/answer';
@@ -10,27 +10,19 @@ import { Section, type RowAction } from '../forms/section';
 import { Button } from '../ui/button';
 import { t as files } from '../words/backup-files';
 import { t } from '../words/backups';
-import { t as common } from '../words/common';
-import { t as forms } from '../words/forms';
 import { BackupFiles } from './backup-files';
 import { PrunePanel } from './backup-prune';
 import { BackupConfiguration, Restore } from './backup-restore';
 
 export const CONTENT = '/nodes/{node}/storage/{storage}/content';
 
-interface BackupListProps {
-    node: string;
-    /** The guest of these backups; without it, the list belongs to `storage`. */
-    vmid?: number;
-    storage?: string;
-    read: () => Promise<Row[]>;
-    children?: ComponentChildren;
-    panel?: ComponentChildren;
+export const storageOf = (row: Row) => toText(row.volid).split(':')[0];
+
+export function nameOfBackup(row: Row): string {
+    return t('backupOf', { vmid: toText(row.vmid), time: formatValue('ctime', row.ctime) });
 }
 
-const storageOf = (row: Row) => toText(row.volid).split(':')[0];
-
-function describeState(row: Row) {
+export function BackupState({ row }: { row: Row }) {
     const verified = (row.verification as Row | undefined)?.state;
     const marks = [
         isOn(row.protected) && t('protected'),
@@ -44,64 +36,66 @@ function describeState(row: Row) {
     );
 }
 
-function actionsOf({ node, vmid }: BackupListProps): RowAction[] {
+/** `vmid` is the guest that a restore can replace; by default the one in the name of the backup. */
+export function backupActions(node: string, vmid?: number): RowAction[] {
     // prettier-ignore
     return [
         { name: 'restore', icon: 'restart', label: t('restore'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
-        { name: 'files', icon: 'find', label: files('files'), view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
+        { name: 'files', icon: 'find', label: files('files'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
         { name: 'configuration', icon: 'list', label: t('configuration'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
     ];
 }
 
-export function BackupList(props: BackupListProps) {
-    const { node, vmid, storage } = props;
+/** How a section edits and deletes a backup. */
+export function backupChanges(node: string) {
     const addressOf = (row: Row) => ({ node, storage: storageOf(row), volume: toText(row.volid) });
-    const guest = { title: t('guest'), cell: (row: Row) => `${toText(row.subtype)} ${toText(row.vmid)}` };
-    const removal = (row: Row) => ({
-        title: forms('deleteQuestion', { name: toText(row.volid) }),
-        lost: [`${formatValue('ctime', row.ctime)}, ${formatValue('size', row.size)}`],
-        call: () => request(`DELETE ${CONTENT}/{volume}`, addressOf(row)),
-    });
+    return {
+        edit: (row: Row) => ({
+            fixed: addressOf(row),
+            reread: async () => ({ ...(await call(`GET ${CONTENT}/{volume}`, addressOf(row))) }),
+        }),
+        remove: (row: Row) =>
+            !isOn(row.protected) && {
+                lost: [`${toText(row.volid)}, ${formatValue('size', row.size)}`],
+                call: () => request(`DELETE ${CONTENT}/{volume}`, addressOf(row)),
+            },
+    };
+}
+
+function guestOf(row: Row): string {
+    const vmid = toText(row.vmid);
+    const guest = findGuest(vmid);
+    return guest && guest.type === row.subtype
+        ? `${guest.name} (${vmid})`
+        : `${row.subtype === 'qemu' ? 'VM' : 'CT'} ${vmid}`;
+}
+
+export function StorageBackups({ node, storage }: { node: string; storage: string }) {
     return (
         <Section
             title={t('backups')}
             api={CONTENT}
             item={`${CONTENT}/{volume}`}
             id="volid"
-            params={{ node, ...(storage ? { storage } : { vmid: vmid ?? 0 }) }}
-            read={props.read}
+            nameOf={nameOfBackup}
+            params={{ node, storage }}
+            read={() => call(`GET ${CONTENT}`, { node, storage, content: 'backup' })}
             order={(a, b) => Number(b.ctime) - Number(a.ctime)}
             columns={[
                 { title: t('time'), cell: (row) => formatValue('ctime', row.ctime) },
-                storage ? guest : { title: common('storage'), cell: storageOf },
+                { title: t('guest'), cell: guestOf },
                 'size',
                 'format',
-                { title: t('state'), cell: describeState },
+                { title: t('state'), cell: (row) => <BackupState row={row} /> },
                 'notes',
             ]}
-            empty={t(storage ? 'none' : 'noneOfGuest')}
+            empty={t('none')}
             add={false}
-            edit={(row) => ({
-                fixed: addressOf(row),
-                reread: async () => ({ ...(await call(`GET ${CONTENT}/{volume}`, addressOf(row))) }),
-            })}
-            remove={(row) => !isOn(row.protected) && removal(row)}
-            actions={actionsOf(props)}
-            panel={props.panel}
-        >
-            {props.children}
-        </Section>
-    );
-}
-
-export function StorageBackups({ node, storage }: { node: string; storage: string }) {
-    return (
-        <BackupList
-            {...{ node, storage }}
-            read={() => call(`GET ${CONTENT}`, { node, storage, content: 'backup' })}
+            {...backupChanges(node)}
+            actions={backupActions(node)}
             panel={query.value.get('action') === 'prune' && <PrunePanel {...{ node, storage }} />}
         >
             <Button onClick={() => openPanel({ action: 'prune' })}>{t('prune')}</Button>
-        </BackupList>
+        </Section>
     );
 }

@@ -7,6 +7,7 @@ import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
+import { t as jobs } from '../words/backup-jobs';
 import { t } from '../words/backups';
 
 const PRUNE = '/nodes/{node}/storage/{storage}/prunebackups';
@@ -46,6 +47,8 @@ export function PrunePanel({ node, storage }: { node: string; storage: string })
             method={`GET ${PRUNE}`}
             fixed={{ node, storage }}
             first={['prune-backups', 'vmid']}
+            effective={{ 'prune-backups': jobs('retentionOfStorage'), vmid: jobs('allGuests') }}
+            labels={{ vmid: t('guest') }}
             send={send}
             result={(rows) => <Preview rows={rows as Row[]} params={previewed} />}
             onClose={closePanel}

@@ -5,6 +5,7 @@ import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import type { FormSpec } from '../forms/use-form';
 import { CopyButton } from '../ui/button';
+import { Note } from '../ui/note';
 import { t } from '../words/cluster';
 import { t as common } from '../words/common';
 import { t as nodes } from '../words/nodes';
@@ -37,6 +38,7 @@ function joinForms(): Record<string, ClusterForm> {
             method: 'POST /cluster/config',
             first: ['clustername', 'link0'],
             labels: { clustername: common('name') },
+            suggestions: { clustername: [] },
             onDone,
         },
         join: {
@@ -114,7 +116,7 @@ export function clusterPanel(action: string, node: string) {
     const { warning, ...form } = forms[action];
     return (
         <FormPanel {...form} onClose={closePanel}>
-            {warning && <p class="warn">{warning}</p>}
+            {warning && <Note text={warning} />}
         </FormPanel>
     );
 }

@@ -8,8 +8,10 @@ import { partsOf, schemaOf } from '../forms/schema';
 import { Settings } from '../forms/settings';
 import { Loaded } from '../ui/parts';
 import { t } from '../words/sections';
+import { SettingsTabs } from './settings-tabs';
 
 const METHOD = 'PUT /cluster/options';
+const FIRST = ['description', 'language', 'consent-text', 'tag-style', 'next-id', 'ha', 'crs', 'http_proxy'];
 
 /** The API may give a property string as an object, but it takes only the text. */
 async function readOptions(): Promise<Row> {
@@ -28,17 +30,22 @@ export default function ClusterOptions() {
         .filter(([, field]) => !field.parts || Object.values(partsOf(field)).some((part) => !part.unbuilt))
         .map(([name]) => name);
     return (
-        <Loaded from={useFresh('options', readOptions)}>
-            {(options) => (
-                <Settings
-                    title={t('options')}
-                    method={METHOD}
-                    names={names}
-                    values={toValues(options)}
-                    reread={readOptions}
-                    refusal={lacks('/', 'Sys.Modify')}
-                />
-            )}
-        </Loaded>
+        <>
+            <SettingsTabs current="/settings" />
+            <Loaded from={useFresh('options', readOptions)}>
+                {(options) => (
+                    <Settings
+                        title={t('options')}
+                        method={METHOD}
+                        names={[...FIRST, ...names.filter((name) => !FIRST.includes(name))]}
+                        first={FIRST}
+                        form={(name) => (name === 'language' ? { choices: { language: ['en', 'kr'] } } : {})}
+                        values={toValues(options)}
+                        reread={readOptions}
+                        refusal={lacks('/', 'Sys.Modify')}
+                    />
+                )}
+            </Loaded>
+        </>
     );
 }

@@ -7,12 +7,13 @@ import { Answer } from '../forms/answer';
 import type { Row } from '../forms/data';
 import { Form } from '../forms/form';
 import { Input } from '../forms/input';
-import { schemaOf } from '../forms/schema';
+import { helpOf, schemaOf } from '../forms/schema';
 import methods from '../gen/methods.json';
 import { Card } from '../ui/parts';
 import { t } from '../words/guest';
 import { addressOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
+import { ToolTabs } from './guest-tools';
 
 const EXEC_POLLS = 30;
 const commands = new Map(
@@ -20,6 +21,11 @@ const commands = new Map(
         .filter((method) => method.includes('/qemu/{vmid}/agent/'))
         .map((method) => [method.replace(/.*\//, ''), method]),
 );
+
+function describeCommand([value, method]: [string, string]) {
+    const summary = helpOf({ type: 'string', help: schemaOf(method).summary });
+    return { value, label: summary.replace(/\.$/, ''), detail: value };
+}
 
 /** Runs a program and waits a while for its end. If it runs longer, the answer has the pid for exec-status. */
 async function execute(guest: Guest, params: Values): Promise<Row> {
@@ -38,35 +44,38 @@ export default function GuestAgent({ guest }: GuestProps) {
     const name = commands.has(wanted) ? wanted : 'get-osinfo';
     const method = commands.get(name)!;
     return (
-        <div class="page">
-            <Card title={t('agent')}>
-                <div class="stack">
-                    <div class="form-inputs">
-                        <Input
-                            name="agent-command"
-                            label={t('request')}
-                            field={{ type: 'string', required: true, help: schemaOf(method).summary }}
-                            choices={[...commands.keys()].sort()}
-                            value={name}
-                            onChange={(command) => setQuery({ command })}
+        <>
+            <ToolTabs guest={guest} current="agent" />
+            <div class="page">
+                <Card title={t('agent')}>
+                    <div class="stack">
+                        <div class="narrow-form">
+                            <Input
+                                name="agent-command"
+                                label={t('request')}
+                                field={{ type: 'string', required: true }}
+                                choices={[...commands].map(describeCommand)}
+                                value={name}
+                                onChange={(command) => setQuery({ command })}
+                            />
+                        </div>
+                        <Form
+                            key={method}
+                            title={name}
+                            verb={t('run')}
+                            method={method}
+                            fixed={addressOf(guest)}
+                            send={name === 'exec' ? (params) => execute(guest, params) : undefined}
+                            result={(data) => (
+                                <div class="user-text">
+                                    <Answer data={(data as Row | null)?.result ?? data} />
+                                </div>
+                            )}
+                            onClose={() => go(`/guest/${guest.vmid}`)}
                         />
                     </div>
-                    <Form
-                        key={method}
-                        title={name}
-                        verb={t('run')}
-                        method={method}
-                        fixed={addressOf(guest)}
-                        send={name === 'exec' ? (params) => execute(guest, params) : undefined}
-                        result={(data) => (
-                            <div class="user-text">
-                                <Answer data={(data as Row | null)?.result ?? data} />
-                            </div>
-                        )}
-                        onClose={() => go(`/guest/${guest.vmid}`)}
-                    />
-                </div>
-            </Card>
-        </div>
+                </Card>
+            </div>
+        </>
     );
 }

@@ -1,6 +1,8 @@
 // The side panel that clones a VM or container.
 import { call } from '../app/methods';
-import { useLoad } from '../app/use-api';
+import { useApi, useLoad } from '../app/use-api';
+import { isOn } from '../core/schema';
+import { nodeNames, storageChoices } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { Loaded } from '../ui/parts';
@@ -9,6 +11,9 @@ import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 
 export default function GuestClone({ guest }: GuestProps) {
+    const content = guest.type === 'qemu' ? 'images' : 'rootdir';
+    const rows = useApi<{ name: string }[]>(methodOf(guest, 'GET', '/snapshot'), addressOf(guest)).data ?? [];
+    const snapshots = rows.map(({ name }) => name).filter((name) => name !== 'current');
     return (
         <Loaded from={useLoad('newid', () => call('GET /cluster/nextid', {}))}>
             {(newid) => (
@@ -18,8 +23,21 @@ export default function GuestClone({ guest }: GuestProps) {
                     method={methodOf(guest, 'POST', '/clone')}
                     fixed={addressOf(guest)}
                     initial={{ newid: String(newid) }}
-                    first={['newid', 'name', 'hostname', ...(guest.template ? ['full'] : []), 'storage']}
+                    first={['name', 'hostname', 'newid', 'snapname', 'full', 'storage', 'target']}
+                    absent={({ full }) => [
+                        ...(guest.template ? [] : ['full']),
+                        ...(guest.template && !isOn(full) ? ['storage', 'format', 'bwlimit'] : []),
+                        ...(snapshots.length > 0 ? [] : ['snapname']),
+                        ...(nodeNames().length > 1 ? [] : ['target']),
+                    ]}
+                    choices={{
+                        snapname: snapshots,
+                        storage: storageChoices(guest.node, content),
+                        target: nodeNames(),
+                    }}
                     labels={{ newid: t('newId'), full: t('full'), snapname: t('parent') }}
+                    help={{ newid: '', snapname: '', storage: '', target: '', full: t('fullHelp') }}
+                    effective={{ snapname: t('presentState'), storage: t('sameStorage'), target: guest.node }}
                     onClose={closePanel}
                 />
             )}

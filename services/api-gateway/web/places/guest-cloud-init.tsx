@@ -7,15 +7,16 @@ import { FormPanel } from '../forms/form';
 import { closePanel, openPanel } from '../forms/panel';
 import { hasForm } from '../forms/schema';
 import { Button } from '../ui/button';
+import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
 import { t } from '../words/guest';
 import {
     addressOf,
-    configRefusal,
     GuestSettings,
     methodOf,
     namesIn,
     plainNames,
+    settingRefusal,
     useGuestConfig,
     type GuestConfig,
 } from './guest-config';
@@ -34,6 +35,7 @@ function CloudInit({ guest, config }: GuestProps & { config: GuestConfig }) {
     const hasDrive = Object.entries(config.values).some(
         ([name, value]) => /^(ide|sata|scsi)\d/.test(name) && value.includes('cloudinit'),
     );
+    const addDrive = { label: t('addCloudInit'), href: `/guest/${guest.vmid}/hardware?add=cloudinit` };
     const dump = methodOf(guest, 'GET', '/cloudinit/dump');
     const regenerate = () => runChange(t('regenerate'), requestGuest(guest, 'PUT', '/cloudinit'));
     const panel = query.value.get('action') === 'dump' && hasForm(dump) && (
@@ -43,24 +45,33 @@ function CloudInit({ guest, config }: GuestProps & { config: GuestConfig }) {
             method={dump}
             fixed={addressOf(guest)}
             initial={{ type: 'user' }}
+            choices={{
+                type: (['user', 'network', 'meta'] as const).map((value) => ({
+                    value,
+                    label: t(`dump-${value}`),
+                })),
+            }}
             result={(data) => <Answer data={data} />}
             onClose={closePanel}
         />
     );
     return (
-        <GuestSettings title={t('cloudInit')} guest={guest} config={config} names={names} panel={panel}>
+        <GuestSettings
+            title={t('cloudInit')}
+            guest={guest}
+            config={config}
+            names={names}
+            first={['ciuser', 'cipassword', 'sshkeys', ...addresses, 'nameserver', 'searchdomain']}
+            panel={panel}
+        >
+            {!hasDrive && <Note text={t('noCloudInit')} cure={addDrive} />}
             <div class="row">
-                <span class="grow muted">{t(hasDrive ? 'cloudInitWhen' : 'noCloudInit')}</span>
-                {!hasDrive && (
-                    <a class="btn" href={`/guest/${guest.vmid}/hardware?add=cloudinit`}>
-                        {t('addCloudInit')}
-                    </a>
-                )}
+                <span class="grow muted">{hasDrive && t('cloudInitWhen')}</span>
                 {hasForm(dump) && (
                     <Button onClick={() => openPanel({ action: 'dump' })}>{t('showResult')}</Button>
                 )}
                 {hasDrive && hasForm(methodOf(guest, 'PUT', '/cloudinit')) && (
-                    <Button refusal={configRefusal(guest)} onClick={regenerate}>
+                    <Button refusal={settingRefusal(guest, 'ciuser')} onClick={regenerate}>
                         {t('regenerate')}
                     </Button>
                 )}

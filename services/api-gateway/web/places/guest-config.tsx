@@ -1,18 +1,24 @@
 // Reads and changes the configuration of a guest, for the tabs that show it.
-import type { ComponentChildren } from 'preact';
 import { requestGuest } from '../app/guest-calls';
 import { lacks, may } from '../app/rights';
 import type { Loading } from '../app/use-api';
-import { groupOf, pendingValues, type PendingRow, type SettingGroup } from '../core/guest-config';
+import {
+    groupOf,
+    isCd,
+    isCloudInit,
+    pendingValues,
+    type PendingRow,
+    type SettingGroup,
+} from '../core/guest-config';
 import type { Guest } from '../core/resource';
-import { toValues, type Fields, type Values } from '../core/schema';
+import { fieldOf, toValues, type Fields, type Values } from '../core/schema';
 import { runChange, useFresh, type Row } from '../forms/data';
 import { labelOf, schemaOf } from '../forms/schema';
-import { Settings } from '../forms/settings';
-import type { MenuItem } from '../ui/menu';
+import { Settings, type SettingsProps } from '../forms/settings';
 import { t } from '../words/guest';
 
-const CONFIG_PRIVILEGES = ['Options', 'Disk', 'CDROM', 'CPU', 'Memory', 'Network', 'HWType', 'Cloudinit'];
+// These settings reach into the node, so they need a privilege on it too.
+const OF_THE_NODE = /^(args|hookscript|affinity|hugepages|ivshmem|(dev|parallel)\d+)$/;
 
 export interface GuestConfig {
     /** The values after the next start. */
@@ -40,12 +46,23 @@ export function configForm(guest: Guest) {
     return { method: methodOf(guest, 'PUT', '/config'), fixed: addressOf(guest), reread };
 }
 
-/** The API checks the privilege of each setting. The page refuses only users who may change none. */
-export function configRefusal(guest: Guest): string | undefined {
+/** Returns why the user may not change a setting. `value` tells a CD drive from a disk. */
+export function settingRefusal(guest: Guest, name: string, value = ''): string | undefined {
     const path = `/vms/${guest.vmid}`;
-    return CONFIG_PRIVILEGES.some((name) => may(path, `VM.Config.${name}`))
-        ? undefined
-        : lacks(path, 'VM.Config.Options');
+    const listed = fieldOf(fieldsOf(guest), name)?.privileges ?? [];
+    const ofDrive = isCd(value) || isCloudInit(value) ? 'VM.Config.CDROM' : 'VM.Config.Disk';
+    const needed = listed.includes('VM.Config.CDROM') ? [ofDrive] : listed;
+    if (needed.length > 0 && !needed.some((privilege) => may(path, privilege))) return lacks(path, needed[0]);
+    if (OF_THE_NODE.test(name)) return lacks('/', 'Sys.Modify');
+    return needed.length === 0 ? lacks(path, 'VM.Config.Options') : undefined;
+}
+
+/** Drops pending changes. A device that stays after all gets its place in the boot order back. */
+export function revert(guest: Guest, { values, pending }: GuestConfig, names: string[]): Promise<boolean> {
+    const leftBoot = (name: string) => !values[name] && pending.boot?.split(/[=;]/).includes(name);
+    const all = names.some(leftBoot) ? [...names, 'boot'] : names;
+    const call = requestGuest(guest, 'PUT', '/config', { revert: all.join(',') });
+    return runChange(`${t('revert')} · ${names.map(labelOf).join(', ')}`, call);
 }
 
 export function useGuestConfig(guest: Guest): Loading<GuestConfig> {
@@ -73,31 +90,19 @@ export function plainNames(guest: Guest): string[] {
     return fields.filter(([, field]) => !field.unbuilt && field.maxIndex === undefined).map(([name]) => name);
 }
 
-interface GuestSettingsProps {
-    title: string;
-    guest: Guest;
-    config: GuestConfig;
-    names: string[];
-    menu?: (name: string) => MenuItem[];
-    panel?: ComponentChildren;
-    children?: ComponentChildren;
-}
+type GuestSettingsProps = { guest: Guest; config: GuestConfig } & Pick<
+    SettingsProps,
+    'title' | 'names' | 'first' | 'form' | 'describe' | 'panel' | 'children'
+>;
 
-export function GuestSettings({ guest, config, menu, ...rest }: GuestSettingsProps) {
-    const refusal = configRefusal(guest);
-    const revert = (name: string): MenuItem => ({
-        icon: 'restart',
-        label: t('revert'),
-        refusal,
-        run: () =>
-            runChange(
-                `${t('revert')} · ${labelOf(name)}`,
-                requestGuest(guest, 'PUT', '/config', { revert: name }),
-            ),
-    });
-    const items = (name: string) => [
-        ...(name in config.pending ? [revert(name)] : []),
-        ...(menu?.(name) ?? []),
-    ];
-    return <Settings {...rest} {...configForm(guest)} {...config} refusal={refusal} menu={items} />;
+export function GuestSettings({ guest, config, ...rest }: GuestSettingsProps) {
+    return (
+        <Settings
+            {...rest}
+            {...configForm(guest)}
+            {...config}
+            refusal={(name) => settingRefusal(guest, name)}
+            revert={(name) => void revert(guest, config, [name])}
+        />
+    );
 }

@@ -1,13 +1,16 @@
 // The forms that add a device to a guest.
-import { isDevice, isDisk, newDisk } from '../core/guest-config';
+import { resourcesOf } from '../app/resources';
+import { isCloudInit, isDevice, isDisk, isFolderType, newDisk, withMedium } from '../core/guest-config';
 import type { Guest } from '../core/resource';
 import { fieldOf, freeSlot, stemOf, type Fields, type Values } from '../core/schema';
-import { storageNames } from '../forms/choices';
+import { storageChoices, storageNames, volumeChoice } from '../forms/choices';
 import { labelOf } from '../forms/schema';
 import type { FormSpec } from '../forms/use-form';
 import { t as common } from '../words/common';
 import { t } from '../words/guest';
+import { t as hardware } from '../words/hardware';
 import { addressOf, fieldsOf, methodOf, type GuestConfig } from './guest-config';
+import { deviceInputs } from './guest-edit-forms';
 
 const BUSES = ['scsi', 'virtio', 'sata', 'ide'];
 
@@ -15,11 +18,15 @@ const BUSES = ['scsi', 'virtio', 'sata', 'ide'];
 export interface Offers {
     isos: string[];
     bridges: string[];
+    loaded?: boolean;
 }
 
 export interface DeviceForm {
     name: string;
     label: string;
+    /** The setting that the form makes, and a value that tells its kind. */
+    setting: string;
+    sample?: string;
     form: Partial<FormSpec>;
 }
 
@@ -42,50 +49,108 @@ function slotFinder(guest: Guest, config: GuestConfig): Slot {
     return (stem) => freeSlot(fieldsOf(guest), stem, used) ?? '';
 }
 
+/** Offers the formats where the storage in the input `storageInput` has a choice of them. */
+export function formatInput(guest: Guest, storageInput: string): Pick<FormSpec, 'absent' | 'notes'> {
+    const isFolder = (storage: string) =>
+        resourcesOf('storage').some(
+            ({ node, name, plugintype }) =>
+                node === guest.node && name === storage && isFolderType(plugintype),
+        );
+    return {
+        absent: (values) => (isFolder(values[storageInput]) ? [] : ['format']),
+        notes: ({ format }, set) => {
+            const cure = { label: hardware('useQcow2'), run: () => set('format', 'qcow2') };
+            return [(format === 'raw' || format === 'vmdk') && { text: hardware('noSnapshots'), cure }];
+        },
+    };
+}
+
+/** The input for the medium of a CD drive. */
+export function mediumInput(guest: Guest, offers: Offers): Partial<FormSpec> {
+    const [storage] = storageNames(guest.node, 'iso');
+    const cure = { label: hardware('addIso'), href: storage ? `/storage/${storage}/iso` : '/storage' };
+    return {
+        extra: diskInputs(),
+        only: ['iso'],
+        choices: { iso: offers.isos.map(volumeChoice) },
+        help: { iso: '' },
+        notes: () => [
+            offers.loaded && offers.isos.length === 0 && { text: hardware('noIsos'), tone: 'info', cure },
+        ],
+    };
+}
+
 function onStorage(guest: Guest, only: string[], toRequest: (values: Values) => Values): Partial<FormSpec> {
-    const storages = storageNames(guest.node, guest.type === 'qemu' ? 'images' : 'rootdir');
+    const content = guest.type === 'qemu' ? 'images' : 'rootdir';
+    const [storage = ''] = storageNames(guest.node, content);
     const extra = diskInputs();
     extra['disk-storage'].required = true;
-    const initial = { 'disk-storage': storages[0] ?? '', 'disk-size': '8', bus: 'scsi' };
-    return { extra, only, initial, choices: { 'disk-storage': storages }, toRequest };
+    extra.format = { type: 'string', required: true, values: ['qcow2', 'raw', 'vmdk'] };
+    extra['pre-enrolled-keys'] = { type: 'boolean', default: true };
+    extra.backup = { type: 'boolean', default: true };
+    const cure = { label: hardware('addStorage'), href: '/storage?add=1' };
+    return {
+        extra,
+        only,
+        initial: { 'disk-storage': storage, 'disk-size': '8', bus: 'scsi', format: 'qcow2' },
+        choices: { 'disk-storage': storageChoices(guest.node, content) },
+        labels: { backup: hardware('inBackups') },
+        help: { 'disk-storage': '', 'import-from': '' },
+        effective: { 'import-from': hardware('blankDisk') },
+        notes: () => [!storage && { text: hardware('noStorage'), cure, blocks: true }],
+        toRequest,
+    };
+}
+
+function vmDisk(guest: Guest, slot: Slot): DeviceForm {
+    const only = ['disk-storage', 'disk-size', 'format', 'bus', 'import-from'];
+    const form = onStorage(guest, only, (values) => {
+        const disk = newDisk(values['disk-storage'], values['disk-size'], values['import-from']);
+        return { [slot(values.bus)]: values.format ? `${disk},format=${values.format}` : disk };
+    });
+    const format = formatInput(guest, 'disk-storage');
+    const design: Partial<FormSpec> = {
+        absent: (values) => [...format.absent!(values), ...(values['import-from'] ? ['disk-size'] : [])],
+        notes: (values, set) => [...form.notes!(values, set), ...format.notes!(values, set)],
+        errorsAt: Object.fromEntries(BUSES.map((bus) => [slot(bus), 'disk-size'])),
+    };
+    return { name: 'disk', label: t('disk'), setting: 'scsi0', form: { ...form, ...design } };
 }
 
 function vmDrives(guest: Guest, slot: Slot, offers: Offers): DeviceForm[] {
-    const disk = onStorage(guest, ['bus', 'disk-storage', 'disk-size', 'import-from'], (values) => ({
-        [slot(values.bus)]: newDisk(values['disk-storage'], values['disk-size'], values['import-from']),
-    }));
-    const driveSlot = slot('ide') || slot('sata');
+    const setting = slot('ide') || slot('sata');
     const cloudInit = onStorage(guest, ['disk-storage'], (values) => ({
-        [driveSlot]: `${values['disk-storage']}:cloudinit`,
+        [setting]: `${values['disk-storage']}:cloudinit`,
     }));
     const cd = {
-        extra: diskInputs(),
-        only: ['iso'],
-        choices: { iso: offers.isos },
-        toRequest: (values: Values) => ({ [driveSlot]: `${values.iso || 'none'},media=cdrom` }),
+        ...mediumInput(guest, offers),
+        toRequest: (values: Values) => ({ [setting]: withMedium('', values.iso) }),
     };
-    const state = (name: string, options: string): DeviceForm => ({
+    // The node keeps these two raw, and a snapshot copies them.
+    const state = (name: string, more: string[], options: (values: Values) => string): DeviceForm => ({
         name,
         label: labelOf(name),
-        form: onStorage(guest, ['disk-storage'], (values) => ({
-            [name]: `${values['disk-storage']}:1,${options}`,
+        setting: name,
+        form: onStorage(guest, ['disk-storage', ...more], (values) => ({
+            [name]: `${values['disk-storage']}:1,${options(values)}`,
         })),
     });
+    const keys = 'pre-enrolled-keys';
     return [
-        { name: 'disk', label: t('disk'), form: disk },
-        { name: 'cd', label: t('cdDrive'), form: cd },
-        { name: 'cloudinit', label: t('cloudInitDrive'), form: cloudInit },
-        state('efidisk0', 'efitype=4m'),
-        state('tpmstate0', 'version=v2.0'),
+        vmDisk(guest, slot),
+        { name: 'cd', label: t('cdDrive'), setting, sample: 'none,media=cdrom', form: cd },
+        { name: 'cloudinit', label: t('cloudInitDrive'), setting, sample: ':cloudinit', form: cloudInit },
+        state('efidisk0', [keys], (values) => `efitype=4m,${keys}=${values[keys] ?? 1}`),
+        state('tpmstate0', [], () => 'version=v2.0'),
     ];
 }
 
 function mountPoint(guest: Guest, slot: Slot): DeviceForm {
-    const form = onStorage(guest, ['disk-storage', 'disk-size', 'mount-path'], (values) => ({
-        [slot('mp')]:
-            `${newDisk(values['disk-storage'], values['disk-size'])},mp=${values['mount-path'] ?? ''}`,
-    }));
-    return { name: 'mp', label: labelOf('mp'), form };
+    const form = onStorage(guest, ['mount-path', 'disk-storage', 'disk-size', 'backup'], (values) => {
+        const volume = newDisk(values['disk-storage'], values['disk-size']);
+        return { [slot('mp')]: `${volume},mp=${values['mount-path'] ?? ''},backup=${values.backup ?? 1}` };
+    });
+    return { name: 'mp', label: labelOf('mp'), setting: 'mp0', form };
 }
 
 function firstValue(guest: Guest, name: string, offers: Offers): string {
@@ -117,11 +182,18 @@ export function deviceForms(guest: Guest, config: GuestConfig, offers: Offers): 
         .filter((name) => isDevice(name) && !isDisk(name) && isFree(name))
         .map((name) => ({
             name: stemOf(name),
-            label: labelOf(name),
-            form: { only: [name], initial: { [name]: firstValue(guest, name, offers) } },
+            label: labelOf(name).replace(` (${name})`, ''),
+            setting: name,
+            form: {
+                ...deviceInputs(guest, name, config.values),
+                initial: { [name]: firstValue(guest, name, offers) },
+            },
         }));
     const drives = guest.type === 'qemu' ? vmDrives(guest, slot, offers) : [mountPoint(guest, slot)];
-    return [...drives.filter(({ name }) => isFree(name)), ...others];
+    const hasCloudInit = Object.entries(config.values).some(
+        ([name, value]) => isDisk(name) && isCloudInit(value),
+    );
+    return [...drives.filter(({ name }) => (name === 'cloudinit' ? !hasCloudInit : isFree(name))), ...others];
 }
 
 /** Returns the form that puts an unused volume back into use. */

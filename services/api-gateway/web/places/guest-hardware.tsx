@@ -1,177 +1,232 @@
-// The hardware of a VM, or the resources of a container.
-import { requestGuest } from '../app/guest-calls';
+// The hardware of a VM, or the resources of a container, as cards.
 import { query } from '../app/router';
 import { useLoad } from '../app/use-api';
-import { isDevice, isUnused, ownDisks } from '../core/guest-config';
+import { bootDevices, bootOrder } from '../core/boot-order';
+import { cardOf, isCd, isCloudInit, isDevice, isUnused, type HardwareCard } from '../core/guest-config';
 import type { Guest } from '../core/resource';
-import { toText } from '../core/schema';
-import { bridgeNames, storageNames, volumeIds } from '../forms/choices';
-import { runChange } from '../forms/data';
+import type { Values } from '../core/schema';
+import { bridgeNames, volumeIds } from '../forms/choices';
 import { FormPanel } from '../forms/form';
-import { closePanel, openPanel } from '../forms/panel';
-import { hasForm, labelOf } from '../forms/schema';
+import { closePanel, openPanel, Split } from '../forms/panel';
+import { labelOf } from '../forms/schema';
 import type { FormSpec } from '../forms/use-form';
-import { confirm } from '../ui/dialog';
+import { Button } from '../ui/button';
+import { Icon, type IconName } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
+import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
 import { t as common } from '../words/common';
-import { t } from '../words/guest';
-import {
-    addressOf,
-    configForm,
-    configRefusal,
-    GuestSettings,
-    methodOf,
-    namesIn,
-    plainNames,
-    useGuestConfig,
-    type GuestConfig,
-} from './guest-config';
-import { addingForm, attachForm, deviceForms, diskInputs, type Offers } from './guest-devices';
+import { t as forms } from '../words/forms';
+import { t as guestWords } from '../words/guest';
+import { t } from '../words/hardware';
+import { configForm, revert, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
+import { describeBoot, describeDevice, describeMemory, describeProcessor, titleOf } from './guest-describe';
+import { actionForm, deviceMenu } from './guest-device-actions';
+import { addingForm, deviceForms, type DeviceForm, type Offers } from './guest-devices';
+import { editForm, MEMORY, PROCESSOR } from './guest-edit-forms';
+import './guest-hardware.css';
 import type { GuestProps } from './guest-tabs';
 
-const FIRST = ['memory', 'balloon', 'swap', 'cores', 'sockets', 'cpu', 'bios', 'machine', 'vga', 'scsihw'];
-const LAST = ['vcpus', 'cpulimit', 'cpuunits'];
+type Props = GuestProps & { config: GuestConfig };
 
-const moveMethod = (guest: Guest) =>
-    methodOf(guest, 'POST', guest.type === 'qemu' ? '/move_disk' : '/move_volume');
-const isCd = (value = '') => value.includes('media=cdrom') && !value.includes('cloudinit');
+/** One line of a card. */
+interface Item {
+    /** The settings that it shows. The first names it in the address. */
+    names: string[];
+    title: string;
+    describe: (values: Values) => string;
+}
 
-async function destroyVolume(guest: Guest, name: string, volume: string): Promise<void> {
-    const title = t('deleteVolume', { name: labelOf(name) });
-    if (!(await confirm({ title, verb: common('delete'), lost: [t('volumeData', { volume })] }))) return;
-    await runChange(
-        `${common('delete')} · ${volume}`,
-        requestGuest(guest, 'PUT', '/config', { delete: name }),
+const SYSTEM = ['bios', 'machine', 'boot', 'vga', 'scsihw'];
+const CARDS: [card: HardwareCard, icon: IconName, empty?: Parameters<typeof t>[0]][] = [
+    ['processor', 'chip'],
+    ['memory', 'memory'],
+    ['disks', 'storage', 'noDisks'],
+    ['network', 'globe', 'noNetwork'],
+    ['drives', 'cd', 'noDrives'],
+    ['devices', 'plug', 'noDevices'],
+    ['system', 'qemu'],
+];
+
+function itemsOf(guest: Guest, { values, pending }: GuestConfig, card: HardwareCard): Item[] {
+    if (card === 'processor')
+        return [
+            { names: PROCESSOR, title: t('coresAndModel'), describe: (now) => describeProcessor(guest, now) },
+        ];
+    if (card === 'memory')
+        return [{ names: MEMORY, title: labelOf('size'), describe: (now) => describeMemory(guest, now) }];
+    const valueOf = (name: string) => values[name] || pending[name];
+    const devices = Object.keys({ ...values, ...pending })
+        .filter((name) => isDevice(name) && cardOf(name, valueOf(name)) === card)
+        .sort(new Intl.Collator('en', { numeric: true }).compare)
+        .sort(
+            (a, b) =>
+                Number(isUnused(a)) - Number(isUnused(b)) || Number(b === 'rootfs') - Number(a === 'rootfs'),
+        );
+    return [...(card === 'system' ? SYSTEM : []), ...devices].map((name) => ({
+        names: [name],
+        title: titleOf(name, valueOf(name)),
+        describe: (now) => {
+            if (name === 'boot') return describeBoot(now);
+            return isDevice(name) && !now[name] ? '' : describeDevice(guest, name, now[name]);
+        },
+    }));
+}
+
+/** Returns the panel that a click on the item opens. */
+function panelOf(name: string, value: string | undefined): Parameters<typeof openPanel>[0] | undefined {
+    if (isUnused(name) || isCloudInit(value ?? '') || (isDevice(name) && !value)) return undefined;
+    return isCd(value ?? '') ? { action: 'medium', for: name } : { edit: name };
+}
+
+function Line({ guest, config, item }: Props & { item: Item }) {
+    const { values, pending } = config;
+    const [name] = item.names;
+    const refusal = settingRefusal(guest, name, values[name] || pending[name]);
+    const waiting = item.names.filter((key) => key in pending);
+    const next = item.describe(values);
+    const panel = panelOf(name, values[name]);
+    const actions = deviceMenu(guest, config, name);
+    return (
+        <li data-name={name}>
+            <div class="grow">
+                <span class="muted">{item.title}</span>
+                <p>{item.describe({ ...values, ...pending }) || t('notYet')}</p>
+            </div>
+            {panel && (
+                <Button
+                    kind="bare"
+                    icon="edit"
+                    label={t('editItem', { title: item.names.length > 1 ? t(cardOf(name)) : item.title })}
+                    refusal={refusal}
+                    onClick={() => openPanel(panel)}
+                />
+            )}
+            {actions.length > 0 && (
+                <Menu label={forms('actionsFor', { name: item.title })} items={() => actions} />
+            )}
+            {waiting.length > 0 && (
+                <div class="hardware-pending">
+                    <span class="setting-pending grow">
+                        {next ? t('afterStart', { value: next }) : t('removedAfterStart')}
+                    </span>
+                    <Button
+                        icon="restart"
+                        refusal={refusal}
+                        onClick={() => void revert(guest, config, waiting)}
+                    >
+                        {guestWords('revert')}
+                    </Button>
+                </div>
+            )}
+        </li>
     );
 }
 
-/** A detached disk stays as an unused volume, so the removal can be undone. */
-async function removeDevice(guest: Guest, name: string, value: string, label: string): Promise<void> {
-    let digest = '';
-    const remove = async () => {
-        await requestGuest(guest, 'PUT', '/config', { delete: name });
-        digest = toText((await configForm(guest).reread()).digest);
-    };
-    const restored = value.includes('cloudinit') ? `${value.split(':')[0]}:cloudinit` : value;
-    const restore = () => requestGuest(guest, 'PUT', '/config', { [name]: restored, digest });
-    await runChange(label, remove(), () => void runChange(`${common('undo')} · ${label}`, restore()));
+function adders(guest: Guest, devices: DeviceForm[]): MenuItem[] {
+    return devices.map(({ name, label, setting, sample }) => ({
+        icon: 'plus',
+        label,
+        refusal: settingRefusal(guest, setting, sample),
+        run: () => openPanel({ add: name }),
+    }));
 }
 
-function menuOf(guest: Guest, config: GuestConfig, name: string): MenuItem[] {
-    const value = config.values[name];
-    if (!value || !isDevice(name)) return [];
-    const refusal = configRefusal(guest);
-    const opens = (action: 'attach' | 'grow' | 'move' | 'medium', icon: MenuItem['icon']): MenuItem => ({
-        icon,
-        label: t(action),
-        refusal,
-        run: () => openPanel({ action, for: name }),
-    });
-    if (isUnused(name)) {
-        const run = () => destroyVolume(guest, name, value);
-        return [
-            opens('attach', 'plus'),
-            { icon: 'trash', label: common('delete'), destroys: true, refusal, run },
-        ];
-    }
-    const hasData = ownDisks({ [name]: value }).length > 0;
-    const label = t(hasData ? 'detach' : 'remove');
-    const run = () => removeDevice(guest, name, value, `${label} · ${labelOf(name)}`);
-    return [
-        ...(isCd(value) ? [opens('medium', 'storage')] : []),
-        ...(hasData && !/^(efidisk|tpmstate)/.test(name) ? [opens('grow', 'expand')] : []),
-        ...(hasData && hasForm(moveMethod(guest)) ? [opens('move', 'move')] : []),
-        ...(name === 'rootfs' ? [] : [{ icon: 'x', label, refusal, run } as const]),
-    ];
+function AddButton({ title, items }: { title: string; items: MenuItem[] }) {
+    const label = t('addTo', { title });
+    if (items.length > 1) return <Menu label={label} icon="plus" items={() => items} />;
+    return items.map(({ refusal, run }) => (
+        <Button kind="bare" icon="plus" {...{ label, refusal }} onClick={run} />
+    ));
 }
 
-function actionForm(
-    guest: Guest,
-    config: GuestConfig,
-    offers: Offers,
-    action: string,
-    name: string,
-): FormSpec | undefined {
-    const title = `${t.known(action)} · ${labelOf(name)}`;
-    const address = addressOf(guest);
-    if (action === 'attach') return addingForm(guest, config, title, attachForm(guest, config, name));
-    if (action === 'grow') {
-        return {
-            title,
-            verb: t('grow'),
-            method: methodOf(guest, 'PUT', '/resize'),
-            fixed: { ...address, disk: name },
-            extra: { growth: { type: 'number', required: true, help: t('growthHelp') } },
-            only: ['growth'],
-            errorsAt: { size: 'growth' },
-            toRequest: (values) => ({ size: values.growth ? `+${values.growth}G` : '' }),
-            wait: true,
-        };
-    }
-    if (action === 'medium') {
-        return {
-            ...configForm(guest),
-            title,
-            current: { ...config.values, iso: config.values[name].replace(/^none\b|,.*/g, '') },
-            extra: diskInputs(),
-            only: ['iso'],
-            choices: { iso: offers.isos },
-            toRequest: (values) => ({ [name]: `${values.iso || 'none'},media=cdrom` }),
-        };
-    }
-    if (action !== 'move' || !hasForm(moveMethod(guest))) return undefined;
-    const isVm = guest.type === 'qemu';
-    return {
-        title,
-        verb: t('move'),
-        method: moveMethod(guest),
-        fixed: { ...address, [isVm ? 'disk' : 'volume']: name },
-        first: ['storage', 'format', 'delete'],
-        choices: { storage: storageNames(guest.node, isVm ? 'images' : 'rootdir') },
-    };
+function Cards({ guest, config, devices }: Props & { devices: DeviceForm[] }) {
+    const cards = CARDS.filter(([card]) => guest.type === 'qemu' || !['drives', 'system'].includes(card));
+    return (
+        <div class="hardware">
+            {cards.map(([card, icon, empty]) => {
+                const items = itemsOf(guest, config, card);
+                const addable = devices.filter(({ setting, sample }) => cardOf(setting, sample) === card);
+                return (
+                    <section class={`card hardware-${card}`} key={card}>
+                        <header>
+                            <Icon name={icon} />
+                            <h2>{t(card)}</h2>
+                            <AddButton title={t(card)} items={adders(guest, addable)} />
+                        </header>
+                        {items.length === 0 && empty && <p class="muted">{t(empty)}</p>}
+                        {items.length > 0 && (
+                            <ul>
+                                {items.map((item) => (
+                                    <Line key={item.names[0]} {...{ guest, config, item }} />
+                                ))}
+                            </ul>
+                        )}
+                    </section>
+                );
+            })}
+        </div>
+    );
+}
+
+function openForm({ guest, config }: Props, offers: Offers, devices: DeviceForm[]): FormSpec | undefined {
+    const params = query.value;
+    const device = devices.find(({ name }) => name === params.get('add'));
+    if (device) return addingForm(guest, config, `${common('add')} · ${device.label}`, device.form);
+    const name = params.get('edit') ?? '';
+    const isShared = [...PROCESSOR, ...MEMORY].includes(name);
+    const isSetting = isShared || (guest.type === 'qemu' && SYSTEM.includes(name));
+    if (!isSetting && !(isDevice(name) && !isUnused(name) && config.values[name]))
+        return actionForm(guest, config, offers, params.get('action') ?? '', params.get('for') ?? '');
+    const title = isShared ? t(cardOf(name)) : titleOf(name, config.values[name]);
+    return { ...configForm(guest), title, current: config.values, ...editForm(guest, name, config.values) };
 }
 
 async function readOffers(node: string): Promise<Offers> {
     const [isos, bridges] = await Promise.all([volumeIds(node, 'iso'), bridgeNames(node).catch(() => [])]);
-    return { isos, bridges };
+    return { isos, bridges, loaded: true };
 }
 
-function Hardware({ guest, config }: GuestProps & { config: GuestConfig }) {
-    const params = query.value;
+function Hardware({ guest, config }: Props) {
     const offers = useLoad(guest.node, () => readOffers(guest.node)).data ?? { isos: [], bridges: [] };
     const devices = deviceForms(guest, config, offers);
-    const device = devices.find(({ name }) => name === params.get('add'));
-    const subject = params.get('for') ?? '';
-    const form = device
-        ? addingForm(guest, config, `${common('add')} · ${device.label}`, device.form)
-        : isDevice(subject) &&
-          config.values[subject] &&
-          actionForm(guest, config, offers, params.get('action') ?? '', subject);
-    const known = (names: string[]) => names.filter((name) => plainNames(guest).includes(name));
-    const names = namesIn(guest, config, 'hardware', known(FIRST)).filter((name) => !LAST.includes(name));
-    const refusal = configRefusal(guest);
-    const adders = (): MenuItem[] =>
-        devices.map(({ name, label }) => ({
-            icon: 'plus',
-            label,
-            refusal,
-            run: () => openPanel({ add: name }),
-        }));
+    const form = openForm({ guest, config }, offers, devices);
+    const editBoot = {
+        label: t('setBootOrder'),
+        refusal: settingRefusal(guest, 'boot'),
+        run: () => openPanel({ edit: 'boot' }),
+    };
+    const addEfiDisk = {
+        label: t('addEfiDisk'),
+        refusal: settingRefusal(guest, 'efidisk0'),
+        run: () => openPanel({ add: 'efidisk0' }),
+    };
     return (
-        <GuestSettings
-            title={t(guest.type === 'qemu' ? 'hardware' : 'resources')}
-            guest={guest}
-            config={config}
-            names={[...names, ...known(LAST)]}
-            menu={(name) => menuOf(guest, config, name)}
-            panel={form && <FormPanel {...form} onClose={closePanel} />}
-        >
-            <div class="row">
-                <span class="grow warn">{Object.keys(config.pending).length > 0 && t('restartNeeded')}</span>
-                <Menu label={common('add')} icon="plus" kind="main" text items={adders} />
+        <Split panel={form && <FormPanel key={query.value.toString()} {...form} onClose={closePanel} />}>
+            <div class="page">
+                <div class="row">
+                    <span class="grow warn">
+                        {Object.keys(config.pending).length > 0 && guestWords('restartNeeded')}
+                    </span>
+                    <Menu
+                        label={common('add')}
+                        icon="plus"
+                        kind="main"
+                        text
+                        items={() => adders(guest, devices)}
+                    />
+                </div>
+                {config.values.bios === 'ovmf' && !config.values.efidisk0 && (
+                    <Note text={t('noEfiDisk')} cure={addEfiDisk} />
+                )}
+                {guest.type === 'qemu' &&
+                    bootOrder(config.values).length === 0 &&
+                    bootDevices(config.values).length > 0 && (
+                        <Note text={t('bootsNothing')} cure={editBoot} />
+                    )}
+                <Cards {...{ guest, config, devices }} />
             </div>
-        </GuestSettings>
+        </Split>
     );
 }
 

@@ -3,29 +3,37 @@ import { requestGuest } from '../app/guest-calls';
 import { resourcesOf } from '../app/resources';
 import { useLoad } from '../app/use-api';
 import type { Result } from '../app/methods';
+import type { Guest } from '../core/resource';
 import type { Values } from '../core/schema';
+import { storageNames } from '../forms/choices';
 import { Form } from '../forms/form';
 import { closePanel, Panel } from '../forms/panel';
+import type { FormNote } from '../forms/use-form';
 import { Loaded } from '../ui/parts';
+import { t as common } from '../words/common';
 import { t } from '../words/guest';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 
 type Preconditions = Result<'GET /nodes/{node}/qemu/{vmid}/migrate'>;
 
-function remarks({
-    local_disks = [],
-    local_resources = [],
-    not_allowed_nodes = {},
-}: Preconditions): string[] {
-    const missing = Object.entries(not_allowed_nodes).filter(([, why]) => why.unavailable_storages?.length);
+/** Returns what the migration to this node does, and what stands in its way. */
+function notesFor(guest: Guest, found: Preconditions, node: string): FormNote[] {
+    const { local_disks = [], local_resources = [], not_allowed_nodes = {} } = found;
+    const { unavailable_storages: missing = [], obstacles = [] } = not_allowed_nodes[node] ?? {};
+    const cure = {
+        label: t(guest.type === 'qemu' ? 'hardware' : 'resources'),
+        href: `/guest/${guest.vmid}/hardware`,
+    };
     return [
-        ...local_disks.map((disk) => t(disk.cdrom ? 'localCd' : 'localDisk', { volume: disk.volid ?? '' })),
-        ...local_resources.map((name) => t('localDevice', { name })),
-        ...missing.map(([node, why]) =>
-            t('missingStorage', { node, names: why.unavailable_storages!.join(', ') }),
+        ...local_disks.map(({ cdrom, volid: volume = '' }): FormNote =>
+            cdrom
+                ? { text: t('localCd', { volume }), cure }
+                : { text: t('localDisk', { volume }), tone: 'info' },
         ),
-        ...new Set(Object.values(not_allowed_nodes).flatMap((why) => why.obstacles ?? [])),
+        ...local_resources.map((name) => ({ text: t('localDevice', { name }), cure })),
+        ...(missing.length > 0 ? [{ text: t('missingStorage', { node, names: missing.join(', ') }) }] : []),
+        ...obstacles.map((text) => ({ text })),
     ];
 }
 
@@ -37,6 +45,7 @@ function MigrateForm({ guest, found }: GuestProps & { found: Preconditions }) {
     const mode: Values = isVm
         ? { online: running, 'with-local-disks': found.local_disks?.length ? running : '' }
         : { restart: running };
+    const toNodes = { label: common('nodes'), href: '/nodes' };
     const initial = {
         target: targets.find((node) => found.allowed_nodes?.includes(node)) ?? targets[0] ?? '',
     };
@@ -47,15 +56,22 @@ function MigrateForm({ guest, found }: GuestProps & { found: Preconditions }) {
             method={methodOf(guest, 'POST', '/migrate')}
             fixed={addressOf(guest)}
             initial={{ ...initial, ...mode }}
-            first={['target', ...Object.keys(mode)]}
+            first={['target', 'targetstorage', 'target-storage', ...(running ? Object.keys(mode) : [])]}
             hide={isVm ? [] : ['online']}
             choices={{ target: targets }}
+            suggestions={({ target }) => {
+                const storages = storageNames(target, isVm ? 'images' : 'rootdir');
+                return { targetstorage: storages, 'target-storage': storages };
+            }}
+            help={{ target: '', targetstorage: '', 'target-storage': '' }}
+            effective={{ targetstorage: t('sameStorages'), 'target-storage': t('sameStorages') }}
+            notes={({ target }) =>
+                targets.length > 0
+                    ? notesFor(guest, found, target)
+                    : [{ text: t('noOtherNode'), cure: toNodes, blocks: true }]
+            }
             onClose={closePanel}
-        >
-            {remarks(found).map((line) => (
-                <p class="muted">{line}</p>
-            ))}
-        </Form>
+        />
     );
 }
 

@@ -6,21 +6,25 @@ import { Card } from '../ui/parts';
 import { t } from '../words/guest';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
+import { ToolTabs } from './guest-tools';
 
 export default function GuestMonitor({ guest }: GuestProps) {
     return (
-        <div class="page">
-            <Card title={t('monitor')}>
-                <Form
-                    title={t('monitor')}
-                    verb={t('run')}
-                    method={methodOf(guest, 'POST', '/monitor')}
-                    fixed={addressOf(guest)}
-                    initial={{ command: 'info status' }}
-                    result={(data) => <Answer data={data} />}
-                    onClose={() => go(`/guest/${guest.vmid}`)}
-                />
-            </Card>
-        </div>
+        <>
+            <ToolTabs guest={guest} current="monitor" />
+            <div class="page">
+                <Card title={t('monitor')}>
+                    <Form
+                        title={t('monitor')}
+                        verb={t('run')}
+                        method={methodOf(guest, 'POST', '/monitor')}
+                        fixed={addressOf(guest)}
+                        initial={{ command: 'info status' }}
+                        result={(data) => <Answer data={data} />}
+                        onClose={() => go(`/guest/${guest.vmid}`)}
+                    />
+                </Card>
+            </div>
+        </>
     );
 }

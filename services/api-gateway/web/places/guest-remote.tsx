@@ -4,15 +4,19 @@ import { isOn } from '../core/schema';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { hasForm } from '../forms/schema';
+import { Note } from '../ui/note';
 import { t as actions } from '../words/guest-actions';
 import { t } from '../words/remote';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 
+const ENDPOINT = ['host', 'apitoken', 'fingerprint'].map((part) => `target-endpoint.${part}`);
+
 export default function GuestRemote({ guest }: GuestProps) {
     const method = methodOf(guest, 'POST', '/remote_migrate');
     if (!hasForm(method)) return null;
     const running = guest.status !== 'stopped';
+    const same = [{ value: '1', label: t('sameNames') }];
     const title = `${actions('remote')} · ${nameGuests([guest])}`;
     return (
         <FormPanel
@@ -21,10 +25,14 @@ export default function GuestRemote({ guest }: GuestProps) {
             method={method}
             fixed={addressOf(guest)}
             initial={{ 'target-storage': '1', 'target-bridge': '1', restart: running ? '1' : '' }}
-            first={['target-endpoint', 'target-storage', 'target-bridge', 'target-vmid', 'restart', 'delete']}
+            spread={['target-endpoint']}
+            first={[...ENDPOINT, 'target-storage', 'target-bridge', 'target-vmid', 'restart', 'delete']}
+            suggestions={{ 'target-storage': same, 'target-bridge': same }}
+            help={{ 'target-storage': t('pairsHelp'), 'target-bridge': t('pairsHelp') }}
+            effective={{ 'target-vmid': String(guest.vmid) }}
             hide={['online']}
             labels={{
-                'target-endpoint': t('endpoint'),
+                'target-endpoint.host': t('endpoint'),
                 'target-bridge': t('bridge'),
                 'target-vmid': t('vmid'),
                 delete: t('delete'),
@@ -34,7 +42,7 @@ export default function GuestRemote({ guest }: GuestProps) {
             }
             onClose={closePanel}
         >
-            {running && guest.type === 'qemu' && <p class="warn">{t('stopFirst')}</p>}
+            {running && guest.type === 'qemu' && <Note text={t('stopFirst')} />}
         </FormPanel>
     );
 }

@@ -5,29 +5,27 @@ import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { useLoad } from '../app/use-api';
 import { History } from '../charts/history';
-import { ownDisks, sizeBytes } from '../core/guest-config';
-import { parseProperty } from '../core/property';
+import { ownDisks } from '../core/guest-config';
 import { stateOf, type Guest } from '../core/resource';
-import { fieldOf, isOn, type Values } from '../core/schema';
+import { isOn, type Values } from '../core/schema';
 import { share } from '../core/units';
 import { Form } from '../forms/form';
 import { closePanel, openPanel } from '../forms/panel';
-import { labelOf, partsOf } from '../forms/schema';
+import { labelOf, wordFor } from '../forms/schema';
 import { Button } from '../ui/button';
+import { Markdown } from '../ui/markdown';
 import { Card, Facts, Loaded, Meter, Tags } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatBytes, formatPercent } from '../words/format';
 import { t } from '../words/guest';
-import { configForm, fieldsOf, useGuestConfig, type GuestConfig } from './guest-config';
+import { t as hardware } from '../words/hardware';
+import { configForm, useGuestConfig, type GuestConfig } from './guest-config';
+import { describeDevice, describeProcessor, partsIn, titleOf } from './guest-describe';
 import type { GuestProps } from './guest-tabs';
 import { GuestTaskList } from './guest-tasks';
 
 type Fact = [string, ComponentChildren];
 type Interface = { name?: string; 'ip-addresses'?: { 'ip-address'?: string }[] };
-
-function partsIn(guest: Guest, values: Values, name: string): Values {
-    return parseProperty(values[name] ?? '', partsOf(fieldOf(fieldsOf(guest), name)));
-}
 
 async function readAddresses(guest: Guest): Promise<string[]> {
     const interfaces =
@@ -49,7 +47,7 @@ function Addresses({ guest }: GuestProps) {
 
 function Status({ guest, values }: GuestProps & { values: Values }) {
     const runs = guest.status === 'running';
-    const knowsAddresses = guest.type === 'lxc' || isOn(partsIn(guest, values, 'agent').enabled);
+    const knowsAddresses = guest.type === 'lxc' || isOn(partsIn(guest, 'agent', values.agent).enabled);
     const memory = `${formatBytes(guest.mem)} / ${formatBytes(guest.maxmem)}`;
     const facts: Fact[] = [
         [common('status'), common.known(stateOf(guest))],
@@ -75,25 +73,24 @@ function Status({ guest, values }: GuestProps & { values: Values }) {
 }
 
 function Devices({ guest, config: { values, pending } }: GuestProps & { config: GuestConfig }) {
-    const disks = ownDisks(values).map(({ name, volume, size }): Fact => {
-        const bytes = sizeBytes(size);
-        return [name, [bytes ? `${formatBytes(bytes)} ` : '', <span class="muted">{volume}</span>]];
-    });
-    const cards = Object.keys(values)
-        .filter((name) => /^net\d+$/.test(name))
-        .map((name): Fact => {
-            const { bridge = '', tag, macaddr, hwaddr } = partsIn(guest, values, name);
-            return [
-                name,
-                [bridge, tag ? ` · VLAN ${tag} ` : ' ', <code class="muted">{macaddr ?? hwaddr}</code>],
-            ];
-        });
+    const names = [
+        ...ownDisks(values).map(({ name }) => name),
+        ...Object.keys(values).filter((name) => /^net\d+$/.test(name)),
+    ];
+    const facts: Fact[] = [
+        [labelOf('ostype'), wordFor('ostype', values.ostype ?? '')],
+        [hardware('processor'), describeProcessor(guest, values)],
+        ...names.map((name): Fact => [
+            titleOf(name, values[name]),
+            describeDevice(guest, name, values[name]),
+        ]),
+    ];
     const link = (
         <a href={`/guest/${guest.vmid}/hardware`}>{t(guest.type === 'qemu' ? 'hardware' : 'resources')}</a>
     );
     return (
         <Card title={t('configuration')} action={link}>
-            <Facts facts={[[labelOf('ostype'), values.ostype], ...disks, ...cards]} />
+            <Facts facts={facts} />
             {Object.keys(pending).length > 0 && <p class="warn">{t('restartNeeded')}</p>}
         </Card>
     );
@@ -108,6 +105,7 @@ function Notes({ guest, values }: GuestProps & { values: Values }) {
                     {...configForm(guest)}
                     title={title}
                     only={['description', 'tags']}
+                    help={{ description: t('markdownHelp') }}
                     current={values}
                     onClose={closePanel}
                 />
@@ -123,7 +121,11 @@ function Notes({ guest, values }: GuestProps & { values: Values }) {
     return (
         <Card title={title} action={edit}>
             <div class="stack">
-                <p class={values.description ? 'user-text' : 'muted'}>{values.description || t('noNotes')}</p>
+                {values.description ? (
+                    <Markdown text={values.description} />
+                ) : (
+                    <p class="muted">{t('noNotes')}</p>
+                )}
                 <p>
                     <Tags tags={values.tags ?? ''} />
                 </p>

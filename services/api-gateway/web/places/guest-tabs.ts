@@ -1,7 +1,9 @@
 // The tabs of /guest/VMID.
 import type { ComponentType } from 'preact';
 import type { Guest } from '../core/resource';
+import { firstRow } from '../core/tabs';
 import { lazy } from '../ui/lazy';
+import type { Tab } from '../ui/parts';
 import { t as backups } from '../words/backups';
 import { t as common } from '../words/common';
 import { t } from '../words/guest';
@@ -20,10 +22,14 @@ export interface GuestTab {
     applies?: (guest: Guest) => boolean;
     /** Lists the tab only for users with this privilege on the guest. */
     needs?: string;
+    /** The tab that stands for this one in the first row. */
+    under?: string;
 }
 
 const isVm = (guest: Guest) => guest.type === 'qemu';
 const isRealVm = (guest: Guest) => isVm(guest) && !guest.template;
+
+const timeline = lazy(() => import('./guest-timeline'));
 
 // prettier-ignore
 export const guestTabs: GuestTab[] = [
@@ -36,13 +42,23 @@ export const guestTabs: GuestTab[] = [
     { name: 'options', title: () => t('options'), view: lazy(() => import('./guest-options')) },
     { name: 'cloudinit', title: () => t('cloudInit'), view: lazy(() => import('./guest-cloud-init')), applies: isVm },
     // Snapshots
-    { name: 'snapshots', title: () => snapshots('snapshots'), view: lazy(() => import('./guest-snapshots')), applies: (guest) => !guest.template },
-    { name: 'backups', title: () => backups('backups'), view: lazy(() => import('./guest-backups')), needs: 'VM.Backup' },
+    { name: 'snapshots', title: () => snapshots('timeline'), view: timeline, applies: (guest) => !guest.template },
+    { name: 'backups', title: () => backups('backups'), view: timeline, needs: 'VM.Backup', under: 'snapshots' },
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
     { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')) },
     { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')) },
-    { name: 'agent', title: () => t('agent'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },
-    { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'Sys.Audit' },
+    { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },
+    { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'Sys.Audit', under: 'agent' },
 ];
+
+/** Returns the first row for the tabs that the user may see. */
+export function tabLinks(guest: Guest, listed: GuestTab[], current: string): Tab[] {
+    const above = listed.find(({ name }) => name === current)?.under;
+    return firstRow(listed, ({ name }) => name).map(({ name, title }) => ({
+        href: `/guest/${guest.vmid}/${name}`,
+        label: title(guest),
+        current: name === current || name === above,
+    }));
+}

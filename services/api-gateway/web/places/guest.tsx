@@ -15,7 +15,7 @@ import { t as common } from '../words/common';
 import { formatDuration } from '../words/format';
 import { t } from '../words/guest';
 import { guestPanels } from './guest-panels';
-import { guestTabs, type GuestProps } from './guest-tabs';
+import { guestTabs, tabLinks, type GuestProps } from './guest-tabs';
 import type { PlaceProps } from './places';
 
 /** These actions have a button of their own. */
@@ -123,13 +123,8 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
         );
     }
     const fitting = guestTabs.filter(({ applies }) => applies?.(guest) ?? true);
-    const tabs = fitting
-        .filter(({ needs }) => !needs || may(`/vms/${vmid}`, needs))
-        .map(({ name, title }) => ({
-            href: `/guest/${vmid}/${name}`,
-            label: title(guest),
-            current: name === tab,
-        }));
+    const listed = fitting.filter(({ needs }) => !needs || may(`/vms/${vmid}`, needs));
+    const tabs = tabLinks(guest, listed, tab);
     const View = fitting.find(({ name }) => name === tab)?.view;
     const Panel = guestPanels.get(query.value.get('action') ?? '');
     return (

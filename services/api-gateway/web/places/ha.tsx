@@ -1,74 +1,30 @@
 // High availability: status, resources, rules, groups and fence devices.
-import { lacks } from '../app/rights';
 import { query } from '../app/router';
-import { toText } from '../core/schema';
+import { splitList, toText } from '../core/schema';
 import { Answer } from '../forms/answer';
 import { nodeNames } from '../forms/choices';
 import { useFreshApi, type Row } from '../forms/data';
-import { FormPanel } from '../forms/form';
-import { closePanel, openPanel } from '../forms/panel';
-import { schemaOf } from '../forms/schema';
+import { labelOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
+import type { FormSpec } from '../forms/use-form';
 import type { IconName } from '../ui/icon';
-import { Menu } from '../ui/menu';
 import { Loaded } from '../ui/parts';
 import { t as common } from '../words/common';
+import { t as ha } from '../words/ha';
 import { t } from '../words/sections';
+import { NodePriorities } from './ha-nodes-input';
+import { HaStatus, nameOfResource } from './ha-status';
 import type { PlaceProps } from './places';
 
 const NEEDS: [string, string] = ['/', 'Sys.Console'];
 const RESOURCE = '/cluster/ha/resources/{sid}';
 
-const OPERATIONS: [name: Parameters<typeof t>[0], icon: IconName, method: string][] = [
-    ['simulate', 'find', 'GET /cluster/ha/simulate'],
-    ['balance', 'list', 'GET /cluster/ha/balance'],
-    ['startMaintenance', 'pause', 'POST /cluster/ha/nodes/{node}/maintenance'],
-    ['endMaintenance', 'play', 'DELETE /cluster/ha/nodes/{node}/maintenance'],
-    ['disarm', 'stop', 'POST /cluster/ha/status/disarm-ha'],
-    ['arm', 'check', 'POST /cluster/ha/status/arm-ha'],
-];
+const NODES: Partial<FormSpec> = { controls: { nodes: (input) => <NodePriorities {...input} /> } };
+const FENCE_AGENTS = ['fence_ipmilan', 'fence_redfish', 'fence_idrac', 'fence_ilo5', 'fence_apc_snmp'];
 
 function Reading({ method, params }: { method: string; params: Row }) {
     return <Loaded from={useFreshApi(method, params, 0)}>{(data) => <Answer data={data} />}</Loaded>;
-}
-
-function Status() {
-    const items = () =>
-        OPERATIONS.map(([name, icon, method]) => ({
-            icon,
-            label: t(name),
-            refusal: method.startsWith('GET') ? undefined : lacks(...NEEDS),
-            run: () => openPanel({ action: name }),
-        }));
-    const [name, , method] = OPERATIONS.find(([other]) => other === query.value.get('action')) ?? [];
-    const panel = name && method && (
-        <FormPanel
-            title={t(name)}
-            verb={t(name)}
-            method={method}
-            choices={{ node: nodeNames() }}
-            result={method.startsWith('GET') ? (data) => <Answer data={data} /> : undefined}
-            onClose={closePanel}
-        >
-            <p class="muted">{schemaOf(method).summary}</p>
-        </FormPanel>
-    );
-    return (
-        <Section
-            title={common('status')}
-            api="/cluster/ha/status/current"
-            id="id"
-            columns={[
-                'type',
-                { title: common('status'), cell: (row) => toText(row.status) },
-                { title: t('why'), cell: (row) => toText(row.why) },
-            ]}
-            panel={panel}
-        >
-            <Menu label={common('actions')} kind="plain" text items={items} />
-        </Section>
-    );
 }
 
 function resourceActions(): RowAction[] {
@@ -97,11 +53,23 @@ function Resources() {
             title={t('resources')}
             api="/cluster/ha/resources"
             id="sid"
-            columns={['sid', 'state', 'max_restart', 'max_relocate', 'comment']}
+            nameOf={(row) => nameOfResource(toText(row.sid))}
+            columns={[
+                { title: t('guest'), cell: (row) => nameOfResource(toText(row.sid)) },
+                'state',
+                'max_restart',
+                'max_relocate',
+                'comment',
+            ]}
             first={['sid', 'state', 'comment']}
             needs={NEEDS}
             empty={t('noResources')}
-            add={{ hide: ['type'], initial: { sid: query.value.get('for') ?? '' } }}
+            add={{
+                hide: ['type'],
+                labels: { sid: t('guest') },
+                help: { sid: '' },
+                initial: { sid: query.value.get('for') ?? '' },
+            }}
             remove={() => ({ lost: [t('lostHa')], kept: [t('keptGuest')] })}
             actions={resourceActions()}
         />
@@ -109,16 +77,27 @@ function Resources() {
 }
 
 function Rules() {
+    const guestsOf = (row: Row) => splitList(toText(row.resources)).map(nameOfResource).join(', ');
+    const form = { ...NODES, labels: { resources: common('guests'), rule: labelOf('name') } };
     return (
         <Section
             title={t('rules')}
             api="/cluster/ha/rules"
             id="rule"
-            columns={['rule', 'type', 'resources', 'nodes', 'affinity', 'disable', 'errors']}
+            columns={[
+                'rule',
+                'type',
+                { title: common('guests'), cell: guestsOf, minor: true },
+                'nodes',
+                'affinity',
+                'disable',
+                'errors',
+            ]}
             first={['rule', 'type', 'resources', 'nodes', 'strict', 'affinity', 'disable', 'comment']}
             needs={NEEDS}
             empty={t('noRules')}
-            add={{ initial: { type: 'node-affinity' } }}
+            add={{ ...form, initial: { type: 'node-affinity', affinity: 'negative' } }}
+            edit={() => form}
         />
     );
 }
@@ -132,12 +111,14 @@ function Groups() {
             columns={['group', 'nodes', 'restricted', 'nofailback', 'comment']}
             needs={NEEDS}
             empty={t('noHaGroups')}
-            add={{ hide: ['type'] }}
+            add={{ ...NODES, hide: ['type'] }}
+            edit={() => NODES}
         />
     );
 }
 
 function Fencing() {
+    const form = { labels: { agent: ha('fenceAgent') }, suggestions: { agent: FENCE_AGENTS } };
     const power = (row: Row) => (
         <Reading method="GET /cluster/ha/fencing/{node}/power" params={{ node: row.node }} />
     );
@@ -146,9 +127,20 @@ function Fencing() {
             title={t('fencing')}
             api="/cluster/ha/fencing"
             id="node"
-            columns={['node', 'agent', 'options', 'disable', 'comment']}
+            columns={[
+                'node',
+                { title: ha('fenceAgent'), cell: (row) => toText(row.agent) },
+                'options',
+                'disable',
+                'comment',
+            ]}
             empty={t('noFencing')}
-            add={{ method: 'PUT /cluster/ha/fencing/{node}', choices: { node: nodeNames() } }}
+            add={{
+                method: 'PUT /cluster/ha/fencing/{node}',
+                choices: { node: nodeNames() },
+                ...form,
+            }}
+            edit={() => form}
             actions={[{ name: 'test', icon: 'power', label: t('testDevice'), view: power }]}
         />
     );
@@ -156,7 +148,7 @@ function Fencing() {
 
 export default function HighAvailability({ params }: PlaceProps) {
     const tabs = [
-        { name: 'status', title: common('status'), view: Status },
+        { name: 'status', title: common('status'), view: HaStatus },
         { name: 'resources', title: t('resources'), view: Resources },
         { name: 'rules', title: t('rules'), view: Rules },
         { name: 'groups', title: t('groups'), view: Groups },

@@ -1,25 +1,37 @@
 // The mappings of PCI devices, USB devices and folders, and the custom CPU models.
 import { request } from '../app/api';
+import { parseProperty } from '../core/property';
 import { toText } from '../core/schema';
+import { nodeNames } from '../forms/choices';
 import type { Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
+import type { FormSpec } from '../forms/use-form';
 import { t } from '../words/mappings';
 import { t as places } from '../words/places';
+import { MappingEntries, type MappingKind } from './mapping-entries';
 import type { PlaceProps } from './places';
+import { SettingsTabs } from './settings-tabs';
 
 const entriesOf = (row: Row) => (Array.isArray(row.map) ? row.map.map(toText) : []);
 const removal = () => ({ lost: [t('lostStart')] });
 
-function Mappings({ kind }: { kind: 'pci' | 'usb' | 'dir' }) {
+function Mappings({ kind }: { kind: MappingKind }) {
     const api = `/cluster/mapping/${kind}`;
     // The entries contain commas, so the form shows one on each line.
     const read = async (id: string) => {
         const mapping = await request<Row>(`GET ${api}/{id}`, { id });
         return { ...mapping, map: entriesOf(mapping).join('\n') };
     };
-    const entries = (row: Row) => entriesOf(row).map((entry) => <div key={entry}>{entry}</div>);
+    const entries = (row: Row) =>
+        entriesOf(row)
+            .map((entry) => parseProperty(entry, {}))
+            .map(({ node, path, id }) => <div>{`${node}: ${path ?? id}`}</div>);
+    const form: Partial<FormSpec> = {
+        controls: { map: (input) => <MappingEntries {...input} kind={kind} /> },
+        labels: { id: labelOf('name') },
+    };
     return (
         <Section
             title={t(kind)}
@@ -29,7 +41,8 @@ function Mappings({ kind }: { kind: 'pci' | 'usb' | 'dir' }) {
             first={['id', 'map', 'description']}
             needs={[`/mapping/${kind}`, 'Mapping.Modify']}
             empty={t('noMappings')}
-            edit={(row) => ({ reread: () => read(toText(row.id)) })}
+            add={{ ...form, initial: { map: `node=${nodeNames()[0]}` } }}
+            edit={(row) => ({ ...form, reread: () => read(toText(row.id)) })}
             remove={removal}
         />
     );
@@ -63,5 +76,13 @@ export default function MappingsPlace({ params }: PlaceProps) {
         title: t(name),
         view: views[name],
     }));
-    return <Subtabs label={places('mappings')} base="/mappings" tabs={tabs} current={params.tab} />;
+    return (
+        <Subtabs
+            label={places('mappings')}
+            base="/mappings"
+            tabs={tabs}
+            current={params.tab}
+            row={SettingsTabs}
+        />
+    );
 }

@@ -16,6 +16,8 @@ export interface Place {
     title?: () => string;
     /** The place is a tab of the datacenter. The frame then draws the head and the tabs. */
     tab?: boolean;
+    /** The address of the tab that stands for this one in the first row. */
+    under?: string;
     /** Lists the place only for users with a privilege that begins with one of these. */
     needs?: string[];
 }
@@ -35,11 +37,11 @@ export const places: Place[] = [
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
     { path: '/pools/:pool?/:tab?', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, needs: ['Pool.'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
-    { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, needs: ['VM.Replicate'] },
+    { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
     { path: '/access/:tab?', view: lazy(() => import('./access')), title: () => t('access'), tab: true, needs: ['Sys.Audit', 'User.', 'Group.', 'Permissions.'] },
-    { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, needs: ['Mapping.'] },
+    { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, under: '/settings', needs: ['Mapping.'] },
     { path: '/settings', view: lazy(() => import('./cluster-options')), title: () => t('settings'), tab: true, needs: ['Sys.Audit'] },
-    { path: '/settings/metrics', view: lazy(() => import('./metric-servers')), title: () => t('metrics'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/settings/metrics', view: lazy(() => import('./metric-servers')), title: () => t('metrics'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
 
     // Guests and storages
     { path: '/guest/:vmid/:tab?', view: lazy(() => import('./guest')) },

@@ -1,13 +1,16 @@
 // The replication jobs of the datacenter, a node or a guest, with their status.
 import { request } from '../app/api';
-import { findGuest } from '../app/resources';
+import { findGuest, resourcesOf } from '../app/resources';
 import { toText } from '../core/schema';
 import { nodeNames } from '../forms/choices';
 import { useFreshApi, type Row } from '../forms/data';
 import { Section, type RowAction } from '../forms/section';
+import type { FormSpec } from '../forms/use-form';
 import { Loaded } from '../ui/parts';
+import { t as common } from '../words/common';
 import { formatTime } from '../words/format';
 import { t } from '../words/replication';
+import { t as sections } from '../words/sections';
 
 const JOB = '/nodes/{node}/replication/{id}';
 const LOG_REFRESH_MS = 2000;
@@ -76,8 +79,31 @@ function actions(): RowAction[] {
 }
 
 /** The number is that of the target among the nodes, so the jobs of a guest get different ids. */
-function proposeId(vmid: number, target: unknown): string {
+function proposeId(vmid: string, target: unknown): string {
     return `${vmid}-${Math.max(0, nodeNames().indexOf(toText(target)))}`;
+}
+
+function newJob(vmid?: number): Partial<FormSpec> {
+    const guests = resourcesOf('qemu', 'lxc').filter((guest) => !guest.template);
+    const targetsOf = (guest = String(vmid)) => nodeNames().filter((node) => node !== findGuest(guest)?.node);
+    const cure = { label: common('nodes'), href: '/nodes' };
+    return {
+        extra: vmid ? {} : { guest: { type: 'string', required: true } },
+        hide: ['id', 'type', 'source', 'remove_job'],
+        labels: { guest: sections('guest') },
+        help: { target: '', schedule: '' },
+        initial: ({ guest }) => ({ target: targetsOf(guest)[0] ?? '', schedule: '*/15' }),
+        choices: ({ guest }) => ({
+            guest: guests.map(({ vmid: id, name }) => ({ value: String(id), label: `${name} (${id})` })),
+            target: targetsOf(guest),
+        }),
+        errorsAt: { id: vmid ? 'target' : 'guest' },
+        notes: () => [nodeNames().length < 2 && { text: t('needsNode'), cure, blocks: true }],
+        toRequest: (values) => ({
+            ...values,
+            id: proposeId(values.guest ?? String(vmid ?? ''), values.target),
+        }),
+    };
 }
 
 export function ReplicationJobs({ node, vmid }: Scope) {
@@ -97,13 +123,10 @@ export function ReplicationJobs({ node, vmid }: Scope) {
                 'schedule',
                 'comment',
             ]}
-            first={['target', 'id', 'schedule', 'rate', 'comment', 'disable']}
+            first={['guest', 'target', 'schedule', 'rate', 'comment', 'disable']}
             needs={vmid ? [`/vms/${vmid}`, 'VM.Replicate'] : undefined}
             empty={t('noJobs')}
-            add={{
-                hide: ['type', 'source', 'remove_job'],
-                initial: vmid ? (values) => ({ id: proposeId(vmid, values.target) }) : {},
-            }}
+            add={newJob(vmid)}
             edit={() => ({ hide: ['source', 'remove_job'] })}
             remove={(row) => ({
                 lost: [t('lostReplica', { node: toText(row.target) })],

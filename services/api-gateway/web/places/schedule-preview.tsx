@@ -9,7 +9,7 @@ const TYPING_MS = 400;
 
 async function describe(schedule: string): Promise<string> {
     if (!schedule) return '';
-    const events = await call('GET /cluster/jobs/schedule-analyze', { schedule, iterations: 5 });
+    const events = await call('GET /cluster/jobs/schedule-analyze', { schedule, iterations: 3 });
     const times = events.map((event) => formatTime(event.timestamp ?? 0)).join(' · ');
     return times ? t('nextTimes', { times }) : t('noTimes');
 }

@@ -1,6 +1,8 @@
 // The storages of the cluster.
+import { query } from '../app/router';
 import { toText, type Values } from '../core/schema';
 import { openPanel } from '../forms/panel';
+import { labelOf, wordFor } from '../forms/schema';
 import { Section } from '../forms/section';
 import { t as backups } from '../words/backups';
 import { t } from '../words/sections';
@@ -27,7 +29,15 @@ export default function Storages() {
                 initial: ({ type }): Values =>
                     type === 'pbs'
                         ? { content: 'backup', 'encryption-key': 'autogen' }
-                        : { type: 'dir', content: 'images,rootdir' },
+                        : {
+                              type: 'dir',
+                              content: query.value.get('for') === 'backup' ? 'backup' : 'images,rootdir',
+                          },
+                first: ['storage', 'type', 'path', ...SERVER, 'content', 'nodes', 'shared'],
+                labels: { storage: labelOf('name'), path: wordFor('type', 'dir') },
+                suggestions: { 'encryption-key': [{ value: 'autogen', label: backups('newKey') }] },
+                effective: { 'encryption-key': backups('noKey') },
+                help: { storage: '', path: '', 'encryption-key': backups('keyHelp') },
                 onDone: showKeyOfNewStorage,
             }}
             edit={() => ({ hide: ['path', 'datastore'] })}

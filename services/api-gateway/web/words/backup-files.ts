@@ -5,7 +5,6 @@ export const t = words(
     {
         files: 'Restore single files',
         path: 'Folder in the backup',
-        top: 'Backup',
         name: 'Name',
         size: 'Size',
         changed: 'Changed',
@@ -20,7 +19,6 @@ export const t = words(
     {
         files: '개별 파일 복원',
         path: '백업 안의 폴더',
-        top: '백업',
         name: '이름',
         size: '크기',
         changed: '수정 시각',

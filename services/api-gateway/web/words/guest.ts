@@ -82,6 +82,13 @@ export const t = words(
         unlock: 'Unlock',
         unlockLoss: 'Remove the lock only if no task works on the guest. Otherwise its disks may be damaged.',
         volumeData: 'All data on {volume}',
+        'dump-user': 'Account and keys',
+        'dump-network': 'Network',
+        'dump-meta': 'Metadata',
+        tools: 'Tools',
+        sameStorages: 'The storages of the same names',
+        noOtherNode: 'No other node is online.',
+        markdownHelp: 'Markdown works: headings, lists, tables, links and code.',
     },
     {
         addCloudInit: 'cloud-init 드라이브 추가',
@@ -164,5 +171,12 @@ export const t = words(
         unlockLoss:
             '게스트에 진행 중인 작업이 없을 때만 잠금을 해제하십시오. 그렇지 않으면 디스크가 손상될 수 있습니다.',
         volumeData: '{volume}의 모든 데이터',
+        'dump-user': '계정과 키',
+        'dump-network': '네트워크',
+        'dump-meta': '메타데이터',
+        tools: '도구',
+        sameStorages: '같은 이름의 스토리지',
+        noOtherNode: '온라인 상태인 다른 노드가 없습니다.',
+        markdownHelp: 'Markdown을 쓸 수 있습니다: 제목, 목록, 표, 링크, 코드.',
     },
 );

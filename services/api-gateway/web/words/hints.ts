@@ -5,19 +5,18 @@ export const hints: Record<string, string[]> = {
         '변경하면 설치된 시스템이 부팅되지 않을 수 있습니다.',
     ],
     comment: [],
-    compress: [],
+    crs: [],
     description: [],
     discard: [
         'Gives space that the guest frees back to the storage.',
         '게스트가 비운 공간을 스토리지에 돌려줍니다.',
     ],
-    ostype: [],
-    'prune-backups': [],
+    'moves-per-hour': [],
+    'snapshot-schedule': [],
     startup: [
         'A lower number starts earlier and stops later.',
         '번호가 작을수록 먼저 시작하고 나중에 중지합니다.',
     ],
-    state: [],
     type: [],
     userid: ['With the realm, such as anna@pve.', '영역을 포함합니다. 예: anna@pve.'],
 };

@@ -10,6 +10,8 @@ export const t = words(
         delete: 'Delete the guest here afterwards',
         stopFirst: 'Shut the VM down first. VMs do not migrate live between clusters.',
         lost: 'The guest and its disks in this cluster, once the other cluster has them',
+        sameNames: 'The same names as here',
+        pairsHelp: 'Or type one name for all, or pairs such as here:there.',
     },
     {
         move: '이동',
@@ -19,5 +21,7 @@ export const t = words(
         delete: '이동 후 여기에서 게스트 삭제',
         stopFirst: '먼저 VM을 종료하세요. 클러스터 사이에서는 실행 중에 이동할 수 없습니다.',
         lost: '다른 클러스터가 받은 뒤, 이 클러스터의 게스트와 디스크',
+        sameNames: '여기와 같은 이름',
+        pairsHelp: '또는 모두에 쓸 이름 하나나 here:there 같은 쌍을 입력하십시오.',
     },
 );

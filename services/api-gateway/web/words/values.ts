@@ -88,6 +88,7 @@ export const valueWords: Record<string, Record<string, string[]>> = {
     hugepages: { any: ['Any size', '모든 크기'], '2': ['2 MiB'], '1024': ['1 GiB'] },
     hwaddr: { '': ['Automatic', '자동'] },
     influxdbproto: { udp: ['UDP'], http: ['HTTP'], https: ['HTTPS'] },
+    ipconfig: { '': ['No address', '주소 없음'] },
     keyboard: {
         '': ['The layout of the guest', '게스트의 배열'], de: ['German', '독일어'],
         'de-ch': ['Swiss German', '스위스 독일어'], da: ['Danish', '덴마크어'],

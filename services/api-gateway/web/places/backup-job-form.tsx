@@ -1,0 +1,55 @@
+// The form of a backup job or a test restore.
+import { isOn, type Values } from '../core/schema';
+import { storageNames } from '../forms/choices';
+import { Input } from '../forms/input';
+import type { FormNote, FormSpec } from '../forms/use-form';
+import { t } from '../words/backup-jobs';
+import { SchedulePreview } from './schedule-preview';
+
+/** The parameters that belong to each way to select guests. */
+const SELECTIONS = { all: ['exclude'], pool: ['pool'], vmid: ['vmid'] };
+
+export function selectionOfJob(job: Record<string, unknown>): keyof typeof SELECTIONS {
+    return job.pool ? 'pool' : isOn(job.all) || job.exclude ? 'all' : 'vmid';
+}
+
+export function noBackupStorage(storages: string[]): FormNote | false {
+    const cure = { label: t('addStorage'), href: '/storage?add=1&for=backup' };
+    return storages.length === 0 && { text: t('noStorage'), cure, blocks: true };
+}
+
+/** `vmid` lists the guests to tick; without any, the job takes all guests. */
+export function proposedJob(vmid: string): Values {
+    const [storage = ''] = storageNames(undefined, 'backup');
+    return { schedule: '02:00', storage, compress: 'zstd', selection: vmid ? 'vmid' : 'all', vmid };
+}
+
+export function jobForm(kind: 'jobs' | 'tests'): Partial<FormSpec> {
+    const storages = storageNames(undefined, 'backup');
+    const ways = { all: t('allGuests'), vmid: t('chosenGuests'), pool: t('guestsOfPool') };
+    const rest = kind === 'jobs' ? ['mode', 'prune-backups'] : ['target-storage'];
+    return {
+        extra: { selection: { type: 'string', required: true } },
+        first: ['id', 'schedule', 'storage', 'selection', 'pool', 'vmid', ...rest, 'enabled'],
+        hide: ['all', 'starttime', 'dow'],
+        absent: ({ selection }) =>
+            Object.entries(SELECTIONS).flatMap(([way, names]) => (way === selection ? [] : names)),
+        choices: {
+            storage: storages,
+            selection: Object.entries(ways).map(([value, label]) => ({ value, label })),
+        },
+        labels: { id: t('jobName'), selection: t('guests'), vmid: t('chosenGuests') },
+        help: { id: '', schedule: t('scheduleHelp'), storage: '', mode: '', enabled: '' },
+        effective: { id: t('automatic'), 'prune-backups': t('retentionOfStorage') },
+        toRequest: (values): Values => ({ ...values, all: values.selection === 'all' ? '1' : '' }),
+        notes: () => [noBackupStorage(storages)],
+        controls: {
+            schedule: (input) => (
+                <div class="input input-wide">
+                    <Input {...input} />
+                    <SchedulePreview schedule={input.value} />
+                </div>
+            ),
+        },
+    };
+}

@@ -1,0 +1,65 @@
+// "Needs attention": the risks of the cluster, each with its cure.
+import { useState } from 'preact/hooks';
+import { call } from '../app/api';
+import { may } from '../app/rights';
+import type { Resource } from '../core/resource';
+import { findRisks, type ClusterFacts } from '../core/risks';
+import { useFresh } from '../forms/data';
+import { Button } from '../ui/button';
+import { Icon } from '../ui/icon';
+import { Note } from '../ui/note';
+import { Card, Skeleton } from '../ui/parts';
+import { t } from '../words/risks';
+
+const SHOWN_RISKS = 5;
+
+/** One service that does not answer must not hide what the others know. */
+async function readFacts(): Promise<ClusterFacts & { incomplete: boolean }> {
+    let incomplete = false;
+    const read = async <T,>(list: () => Promise<T[]>): Promise<T[]> => {
+        if (!may('/', 'Sys.Audit')) return [];
+        const rows = await list().catch(() => undefined);
+        incomplete ||= rows === undefined;
+        return rows ?? [];
+    };
+    const [status, ha, runs, uncovered] = await Promise.all([
+        read(() => call('GET /cluster/status', {})),
+        read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
+        read(() => call('GET /cluster/backup-info/runs', {})),
+        read(() => call('GET /cluster/backup-info/not-backed-up', {})),
+    ]);
+    return { status, ha, runs, uncovered, incomplete };
+}
+
+export function Risks({ resources }: { resources: Resource[] }) {
+    const [showsAll, setShowsAll] = useState(false);
+    const { data: facts, reload } = useFresh('risks', readFacts);
+    const risks = findRisks(resources, facts ?? { status: [], ha: [], runs: [], uncovered: [] });
+    const shown = showsAll ? risks : risks.slice(0, SHOWN_RISKS);
+    const more = shown.length < risks.length && (
+        <Button onClick={() => setShowsAll(true)}>{t('showAll', { count: risks.length })}</Button>
+    );
+    return (
+        <Card title={t('attention')} action={more}>
+            <div class="risks">
+                {shown.map(({ kind, values, cure, urgent }) => (
+                    <Note
+                        text={t(kind, values)}
+                        tone={urgent ? 'bad' : 'warn'}
+                        cure={{ label: t(`${kind}Cure`), href: cure }}
+                    />
+                ))}
+                {facts?.incomplete && (
+                    <Note text={t('incomplete')} cure={{ label: t('again'), run: reload }} />
+                )}
+                {!facts && risks.length === 0 && <Skeleton />}
+                {facts && !facts.incomplete && risks.length === 0 && (
+                    <p class="name">
+                        <Icon name="check" tone="ok" />
+                        {t('allWell')}
+                    </p>
+                )}
+            </div>
+        </Card>
+    );
+}

@@ -1,0 +1,18 @@
+// The second row of tabs in the settings of the datacenter.
+import { mayAnywhere } from '../app/rights';
+import { SubtabLinks } from '../forms/subtabs';
+import { t as mappings } from '../words/mappings';
+import { t as places } from '../words/places';
+import { t as sections } from '../words/sections';
+
+const MAPPING_KINDS = ['pci', 'usb', 'dir', 'cpu'] as const;
+
+export function SettingsTabs({ current }: { current: string }) {
+    const own = [
+        { href: '/settings', title: sections('options') },
+        { href: '/settings/metrics', title: places('metrics') },
+    ];
+    const mapped = MAPPING_KINDS.map((kind) => ({ href: `/mappings/${kind}`, title: mappings(kind) }));
+    const links = [...(mayAnywhere('Sys.Audit') ? own : []), ...(mayAnywhere('Mapping.') ? mapped : [])];
+    return <SubtabLinks label={places('settings')} links={links} current={current} />;
+}

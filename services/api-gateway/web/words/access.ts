@@ -1,0 +1,41 @@
+// The texts of the form for permissions.
+import { words } from './words';
+
+export const t = words(
+    {
+        '/': 'Everything',
+        '/vms': 'All guests',
+        '/storage': 'All storages',
+        '/nodes': 'All nodes',
+        '/pool': 'All pools',
+        '/access': 'Users and roles',
+        '/access/groups': 'All groups',
+        '/mapping': 'All mappings',
+        '/sdn/zones/localnetwork': 'All bridges',
+        storage: 'Storage {name}',
+        node: 'Node {name}',
+        pool: 'Pool {name}',
+        guest: 'Guest {name} ({vmid})',
+        on: 'On',
+        for: 'For',
+        who: 'Who',
+    },
+    {
+        '/': '전체',
+        '/vms': '모든 게스트',
+        '/storage': '모든 스토리지',
+        '/nodes': '모든 노드',
+        '/pool': '모든 풀',
+        '/access': '사용자와 역할',
+        '/access/groups': '모든 그룹',
+        '/mapping': '모든 매핑',
+        '/sdn/zones/localnetwork': '모든 브리지',
+        storage: '스토리지 {name}',
+        node: '노드 {name}',
+        pool: '풀 {name}',
+        guest: '게스트 {name}({vmid})',
+        on: '대상',
+        for: '부여 대상',
+        who: '대상자',
+    },
+);

@@ -1,0 +1,204 @@
+"""Designed forms, and the hardware page. Guest ids 7400 to 7449."""
+from selenium.webdriver.common.keys import Keys
+from support.deploy import guests
+from support.forms import FormCase
+
+PASSWORD = "a password of tests"
+VISIBLE_INPUTS = "return [...document.querySelectorAll('form > .form-inputs > .input')].length"
+
+
+class DesignedForms(FormCase):
+    def test_an_abandoned_edit_is_dropped_and_a_restored_one_is_marked(self) -> None:
+        rest, page = self.env.rest, self.page
+        rest.post("/access/users", userid="draft@pve")
+        self.addCleanup(rest.delete, "/access/users/draft@pve")
+        page.go("/access/users?edit=draft@pve")
+        page.click("[name=enable]")
+        page.press("Guests", ".tabs")
+        page.gone("#content form")
+        page.go("/access/users?edit=draft@pve")
+        page.fill("[name=comment]", "later")
+        self.submit()
+        self.assertEqual(rest.get("/access/users/draft@pve")["enable"], 1)
+
+        page.go("/access/users?edit=draft@pve")
+        page.click("[name=enable]")
+        page.open("/access/users?edit=draft@pve")
+        page.find(".note", "restored: Enabled")
+        page.inspect("form-restored")
+        page.press("Discard")
+        page.find("[name=enable]:checked")
+        page.gone(".input-restored")
+
+    def test_forms_begin_with_few_inputs_and_places_have_few_tabs(self) -> None:
+        page = self.page
+        self.make_vm(7400, net0="virtio,bridge=vmbr0")
+        for address in ("/backup-jobs/tests?add=1", "/settings/metrics?add=1", "/replication?add=1", "/settings?edit=crs",
+                        "/guest/7400/options?edit=startup", "/guest/7400/cloudinit?edit=ipconfig0",
+                        "/guest/7400/snapshots?action=clone", "/guest/7400/summary?action=remote",
+                        "/guest/7400/hardware?add=hostpci", "/guest/7400/hardware?add=usb"):
+            with self.subTest(address):
+                page.go(address)
+                page.find(".side-panel .input")
+                page.inspect(f"form{address}")
+                self.assertIn(page.run(VISIBLE_INPUTS), range(1, 9))
+                self.assertIn(len(page.all(".tabs a")), range(5, 11))
+                self.assertEqual(len(page.all(".tabs a[aria-current]")), 1)
+
+    def test_advanced_has_a_filter_and_an_absent_input_is_not_sent(self) -> None:
+        page = self.page
+        page.go("/settings/metrics?add=1")
+        page.choose("[name=influxdbproto]", "https")
+        page.fill("[name=bucket]", "typed")
+        page.click("summary", "Advanced")
+        page.click("summary", "As a command")
+        page.find("pre", "--bucket typed")
+        page.choose("[name=type]", "graphite")
+        page.gone("[name=bucket]")
+        self.assertNotIn("bucket", page.find("pre", "--port 2003").text)
+        page.go("/storage?add=1")
+        page.click("summary", "Advanced")
+        page.find("[name=format]")
+        page.fill("form [type=search]", "prealloc")
+        page.gone("[name=format]")
+        page.find("[name=preallocation]")
+        page.inspect("form-advanced")
+
+    def test_a_permission_gets_its_path_from_a_picker_and_shows_it_on_a_phone(self) -> None:
+        rest, page = self.env.rest, self.page
+        self.make_vm(7401, name="picked")
+        rest.post("/access/users", userid="picker@pve")
+        self.addCleanup(rest.delete, "/access/users/picker@pve")
+        page.open("/access/permissions?add=1")
+        page.fill("[name=path]", "pick")
+        page.find("[role=option]", "Guest picked (7401)")
+        page.inspect("acl-picker")
+        page.keys(Keys.ENTER)
+        page.click("[name=users] [value='picker@pve']")
+        page.click("[name=roles] [value=PVEAuditor]")
+        self.submit("Add")
+        self.assertIn(("/vms/7401", "picker@pve"), [(row["path"], row["ugid"]) for row in rest.get("/access/acl")])
+        page.resize((390, 844))
+        page.find("td", "/vms/7401")
+        page.inspect("acl-list")
+
+
+class Hardware(FormCase):
+    def test_pickers_set_the_processor_the_machine_and_the_boot_order(self) -> None:
+        page = self.page
+        self.make_vm(7410, scsi0="local:1,format=qcow2,discard=on", ide2="none,media=cdrom", ide0="local:cloudinit",
+                     net0="virtio,bridge=vmbr0", serial0="socket", bios="ovmf", boot="order=scsi0;net0")
+        page.open("/guest/7410/hardware")
+        page.find("[data-name=cores]", "1 core · 1 socket · kvm64")
+        page.inspect("hardware")
+        page.press("Add an EFI disk")
+        self.submit("Add")
+        page.gone(".note")
+        page.press("Edit Processor")
+        page.fill("[name='cpu.cputype']", "v2 mixed")
+        page.find("[role=option]", "x86-64-v2-AES")
+        page.inspect("hardware-processor")
+        page.keys(Keys.ENTER)
+        self.submit()
+        page.press("Edit Machine type")
+        page.choose("[name='machine.type']", "q35")
+        self.submit()
+        page.press("Edit Boot order")
+        page.click(".boot-order [value=ide2]")
+        page.press("Move CD drive (ide2) up")
+        page.press("Move CD drive (ide2) up")
+        page.click(".boot-order [value=net0]")
+        page.inspect("hardware-boot")
+        self.submit()
+        config = self.config(7410)
+        self.assertEqual([config[key] for key in ("cpu", "machine", "boot")], ["x86-64-v2-AES", "q35", "order=ide2;scsi0"])
+        self.assertEqual(self.env.rest.get(self.env.path("qemu", 7410, "feature"), feature="snapshot")["hasFeature"], 1)
+
+    def test_a_new_disk_is_qcow2_and_its_size_grows_it(self) -> None:
+        page = self.page
+        self.make_vm(7411)
+        page.open("/guest/7411/hardware")
+        page.press("Add to Disks")
+        page.fill("[name=disk-size]", "1")
+        page.inspect("hardware-add-disk")
+        self.submit("Add")
+        page.press("Edit Disk (scsi0)")
+        page.fill("[name=disk-size]", "0.5")
+        page.find(".note", "cannot shrink")
+        page.inspect("hardware-disk")
+        page.fill("[name=disk-size]", "3")
+        page.click("[name='scsi0.discard']")
+        self.submit()
+        self.assertRegex(self.config(7411)["scsi0"], r"\.qcow2,.*discard=on.*size=3G")
+        self.assertEqual([row["size"] for row in self.env.rest.get(self.env.path("storage", "local", "content"), vmid=7411)],
+                         [3 << 30])
+
+    def test_an_undo_restores_the_disk_and_the_boot_order(self) -> None:
+        page = self.page
+        self.make_vm(7412, scsi0="local:0.01", ide2="none,media=cdrom", net0="virtio,bridge=vmbr0", boot="order=scsi0;net0")
+        before = self.config(7412)
+        page.open("/guest/7412/hardware")
+        page.keep_notices()
+        for name, title, verb in (("scsi0", "Disk", "Detach"), ("ide2", "CD drive", "Remove")):
+            self.act_on(f"{title} ({name})", verb)
+            page.gone(f"[data-name={name}]")
+            page.press("Undo")
+            page.find(".notice", f"Undo · {verb}")
+            self.assertEqual(self.config(7412), before)
+
+    def test_pending_changes_stand_beside_the_present_values(self) -> None:
+        rest, page = self.env.rest, self.page
+        self.make_vm(7413, sata0="local:0.01", net0="virtio,bridge=vmbr0", boot="order=sata0;net0", start=1)
+        before, pending = self.config(7413), self.env.path("qemu", 7413, "pending")
+        page.open("/guest/7413/hardware?edit=memory")
+        page.fill("[name=memory]", "128")
+        self.submit()
+        self.assertRegex(page.find("[data-name=memory]", "After the next start").text, r"64.0 MiB\s+After the next start: 128 MiB")
+        self.act_on("Disk (sata0)", "Detach")
+        page.find("[data-name=sata0]", "The next start removes it")
+        page.inspect("hardware-pending")
+        page.press("Revert", "[data-name=sata0]")
+        page.press("Revert", "[data-name=memory]")
+        page.gone(".setting-pending")
+        self.assertEqual(self.config(7413), before)
+        page.open("/guest/7413/hardware")
+        page.keep_notices()
+        self.act_on("Disk (sata0)", "Detach")
+        page.press("Undo")
+        page.find(".notice", "Undo · Detach")
+        self.assertEqual([row for row in rest.get(pending) if "pending" in row or "delete" in row], [])
+
+    def test_each_setting_needs_its_own_privilege(self) -> None:
+        rest, page = self.env.rest, self.page
+        self.make_vm(7414, scsi0="local:0.01", ide2="none,media=cdrom")
+        rest.post("/access/users", userid="operator@pve", password=PASSWORD)
+        self.addCleanup(rest.delete, "/access/users/operator@pve")
+        rest.put("/access/acl", path="/vms/7414", users="operator@pve", roles="PVEVMUser")
+        page.log_in("operator@pve", PASSWORD)
+        page.go("/guest/7414/hardware")
+        for name, privilege in (("cores", "CPU"), ("memory", "Memory"), ("scsi0", "Disk"), ("bios", "HWType")):
+            page.find(f"[data-name={name}] [aria-disabled][title*='VM.Config.{privilege}']")
+        page.press("Edit CD drive (ide2)")
+        page.find("[name=iso]")
+
+    def test_a_container_gets_a_mount_point_and_a_larger_root(self) -> None:
+        rest, page = self.env.rest, self.page
+        rest.wait(rest.post(self.env.path("lxc"), vmid=7415, ostemplate=f"local:vztmpl/{guests.TEMPLATE.rsplit('/')[-1]}",
+                            rootfs="local:0.0625", ostype="unmanaged", unprivileged=1,
+                            net0="name=eth0,bridge=vmbr0,ip=192.0.2.5/24,gw=192.0.2.1"))
+        self.addCleanup(self.destroy, "lxc", 7415)
+        page.open("/guest/7415/hardware?edit=rootfs")
+        page.fill("[name=disk-size]", "0.125")
+        self.submit()
+        page.press("Add to Disks")
+        page.fill("[name=mount-path]", "/srv")
+        page.fill("[name=disk-size]", "0.0625")
+        self.submit("Add")
+        page.press("Edit Network interface (net0)")
+        page.fill("[name='net0.ip']", "dhcp")
+        page.inspect("resources")
+        self.submit()
+        config = self.config(7415, "lxc")
+        self.assertIn("size=128M", config["rootfs"])
+        self.assertLessEqual({"mp=/srv", "backup=1"}, set(config["mp0"].split(",")))
+        self.assertNotIn("gw=", config["net0"])
