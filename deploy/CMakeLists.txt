@@ -40,6 +40,7 @@ install(DIRECTORY ${ATL_PACKAGE}/man/ DESTINATION share/atoll/links FILES_MATCHI
 install(PROGRAMS package/links DESTINATION libexec/atoll RENAME atoll-links)
 install(PROGRAMS node/lxc-path.sh DESTINATION libexec/atoll RENAME atoll-lxc-path)
 install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll)
+install(FILES monitoring/alerts.yml monitoring/dashboard.json DESTINATION share/atoll/monitoring)
 install(FILES package/node/lintian-overrides DESTINATION share/lintian/overrides RENAME atoll)
 
 install(FILES ${ATL_PACKAGE}/atoll-witness.service DESTINATION lib/systemd/system COMPONENT witness)

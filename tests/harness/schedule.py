@@ -67,6 +67,7 @@ LONG = {
     "component.life": LongTest(110, (COMPUTE, STORAGE)),
     "component.many_guests": LongTest(50, ("common/task/", STORAGE)),
     "component.member": LongTest(20, ("common/member/",)),
+    "component.alerts": LongTest(20, (CONFIG + "metrics/", CONFIG + "core/metrics/", "deploy/monitoring/")),
     "component.metrics": LongTest(60, (CONFIG + "metrics/", CONFIG + "core/metrics/")),
     "component.package": LongTest(150, ("deploy/",)),
     "component.package_scripts": LongTest(10, ("deploy/package/",)),

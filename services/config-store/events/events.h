@@ -5,6 +5,7 @@
 #ifndef CONFIG_EVENTS_EVENTS_H
 #define CONFIG_EVENTS_EVENTS_H
 
+#include "atoll/events/v1/events.pb-c.h"
 #include "atoll/store/v1/status.pb-c.h"
 #include "config.h"
 
@@ -16,5 +17,9 @@ void config_events_free(struct config_events **events);
 void config_events_push(struct config_events *events, const Atoll__Store__V1__PushRequest *push);
 void config_events_file(struct config_events *events, const char *path, const struct config_file *file);
 void config_events_commit(struct config_events *events);
+
+/* Returns the state of this node's services. The rows live in the arena. */
+Atoll__Events__V1__ListServicesReply config_events_own_services(const struct atl_program *program,
+                                                                struct atl_arena *arena);
 
 #endif

@@ -47,20 +47,26 @@ void config_events_poll_own_services(struct config_events *events)
     }
 }
 
-void config_events_handle_list_services(struct atl_request *request, const ProtobufCMessage *input,
-                                        void *user)
+Atoll__Events__V1__ListServicesReply config_events_own_services(const struct atl_program *program,
+                                                                struct atl_arena *arena)
 {
-    (void)input;
-    const struct config_events *events = user;
-    const struct atl_program *program = events->config->program;
     Atoll__Events__V1__ListServicesReply reply = pb_events_list_services_reply();
-    struct atl_arena *arena = atl_request_arena(request);
     size_t capacity = 0;
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
         Atoll__Events__V1__ServiceRow *row = pb_events_service_row_new(arena);
         *row = build_row(program->node, names[i], read_pid(program->run_dir, names[i]));
         pb_events_list_services_reply_add_entry(&reply, arena, &capacity, row);
     }
+    return reply;
+}
+
+void config_events_handle_list_services(struct atl_request *request, const ProtobufCMessage *input,
+                                        void *user)
+{
+    (void)input;
+    const struct config_events *events = user;
+    const Atoll__Events__V1__ListServicesReply reply =
+        config_events_own_services(events->config->program, atl_request_arena(request));
     atl_request_reply(request, &reply.base);
 }
 

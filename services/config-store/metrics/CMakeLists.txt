@@ -1,5 +1,5 @@
 # History, metric servers and the other methods about metrics.
-target_sources(config_store_shell PRIVATE metrics.c recorder.c rpc_history.c rpc_metrics.c rpc_servers.c senders.c)
+target_sources(config_store_shell PRIVATE metrics.c recorder.c rpc_history.c rpc_metrics.c rpc_prometheus.c rpc_servers.c senders.c)
 
 # Only this helper links librrd, which loads cairo and pango.
 pkg_check_modules(RRD REQUIRED IMPORTED_TARGET librrd)

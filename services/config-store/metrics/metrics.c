@@ -37,6 +37,7 @@ void config_metrics_free(struct config_metrics **pointer)
     if (metrics == NULL)
         return;
     atl_timer_free(metrics->timer);
+    config_metrics_fail_scrapes(metrics);
     config_senders_free(&metrics->senders);
     config_readers_free(&metrics->readers);
     config_recorder_free(&metrics->recorder);

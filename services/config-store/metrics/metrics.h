@@ -21,6 +21,7 @@ struct config_metrics {
     struct config_recorder *recorder;
     struct config_readers *readers;
     struct config_senders *senders;
+    struct config_scrape_op *scrapes; /* the requests for /metrics that wait for other nodes */
 };
 
 /* Starts sampling and serves the methods. step_s: seconds between two rows of the shortest time frame. */
@@ -47,6 +48,9 @@ void config_senders_free(struct config_senders **senders);
 void config_senders_tick(struct config_senders *senders, int64_t now_s);
 /* Adds the result of the last attempt to a server's row. */
 void config_senders_report(const struct config_senders *senders, Atoll__Metrics__V1__ServersRow *row);
+
+atl_handler_fn config_metrics_handle_prometheus;
+void config_metrics_fail_scrapes(struct config_metrics *metrics);
 
 void config_serve_metrics(struct config_metrics *metrics);
 void config_serve_metric_servers(struct config_metrics *metrics);

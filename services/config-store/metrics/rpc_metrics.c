@@ -1,11 +1,10 @@
 /* The current figures and the cluster log, answered from memory. */
 #include "atoll/metrics/v1/metrics.msg.h"
 #include "core/metrics/cluster_log.h"
-#include "core/metrics/formats.h"
 #include "metrics/metrics.h"
 #include "view/view.h"
 
-enum { LOG_DEFAULT = 50, TEXT_MAX_BYTES = 15 << 20 };
+enum { LOG_DEFAULT = 50 };
 
 static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
@@ -34,27 +33,6 @@ static void handle_export(struct atl_request *request, const ProtobufCMessage *i
                       &config_export_build(&source, (const void *)input, atl_request_arena(request))->base);
 }
 
-static void handle_prometheus(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct config_metrics *metrics = user;
-    const Atoll__Metrics__V1__GetPrometheusRequest *params = (const void *)input;
-    struct atl_subject subject;
-    if (!config_get_subject(metrics->config, request, &subject))
-        return;
-    struct config_samples samples = {.status = config_view_status(metrics->config->view),
-                                     .node = params->only_node};
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    config_prometheus_write(&samples, &subject, &text);
-    if (text.length > TEXT_MAX_BYTES) {
-        config_refuse(request, ATL_E_LIMIT, NULL,
-                      "the figures exceed 15 MiB; ask for one node at a time with 'only-node'");
-        return;
-    }
-    Atoll__Metrics__V1__GetPrometheusReply reply = pb_metrics_get_prometheus_reply();
-    pb_metrics_get_prometheus_reply_set_text(&reply, text.length > 0 ? text.data : "");
-    atl_request_reply(request, &reply.base);
-}
-
 static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const struct config_metrics *metrics = user;
@@ -74,7 +52,7 @@ void config_serve_metrics(struct config_metrics *metrics)
 {
     static const struct atl_handler handlers[] = {{"GetIndex", handle_index},
                                                   {"Export", handle_export},
-                                                  {"GetPrometheus", handle_prometheus},
+                                                  {"GetPrometheus", config_metrics_handle_prometheus},
                                                   {"GetLog", handle_log}};
     atl_bus_serve(metrics->config->bus, &atl_svc_metrics_v1_Metrics, handlers, ATL_COUNT(handlers), metrics);
 }

@@ -1,11 +1,14 @@
 /* The pure parts of metrics: numbers, formats, history texts, the export, the log and status.cfg. */
 #include "atl_test.h"
 
+#include "atoll/backup/v1/job_state.msg.h"
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "atoll/replication/v1/replication.msg.h"
 #include "atoll/store/v1/status.msg.h"
 #include "core/metrics/cluster_log.h"
 #include "core/metrics/export.h"
 #include "core/metrics/formats.h"
+#include "core/metrics/health.h"
 #include "core/metrics/history.h"
 #include "core/metrics/servers.h"
 
@@ -98,9 +101,74 @@ static void each_format_escapes_names(void **state)
     expect_part("\natoll_node_up{id=\"node/n1\"} 0\n");
     config_influx_write(&(struct config_samples){.status = status}, 5, &out);
     expect_part("\nsystem,object=qemu,vmid=100,nodename=n1,host=a\\ \"b\"\\,c\\=___ cpu=0.5,mem=0,");
-    expect_part(",pressureiosome=12.5 5000000000\n");
+    expect_part(",pressureiosome=12.5,status=\"running\",template=0,tags=\"\" 5000000000\n");
     config_graphite_write(&(struct config_samples){.status = status}, "lab", 5, &out);
     expect_part("\nlab.qemu.100.maxmem 4096 5\n");
+}
+
+static void put_text(struct config_tree *tree, const char *path, const char *text)
+{
+    assert_int_equal(config_tree_load(tree, path, text, strlen(text), 1, NULL), ATL_OK);
+}
+
+static void put_state(struct config_tree *tree, const char *path, const ProtobufCMessage *state)
+{
+    uint8_t bytes[256];
+    assert_int_equal(config_tree_load(tree, path, bytes, protobuf_c_message_pack(state, bytes), 1, NULL),
+                     ATL_OK);
+}
+
+static void health_tells_the_age_and_result_of_enabled_jobs(void **state)
+{
+    (void)state;
+    struct config_tree tree;
+    config_tree_init(&tree, 1);
+    Atoll__Backup__V1__NodeRun run = pb_backup_node_run();
+    pb_backup_node_run_set_node(&run, "n1");
+    pb_backup_node_run_set_result(&run, "missed");
+    pb_backup_node_run_set_endtime(&run, 940);
+    Atoll__Backup__V1__JobState job = pb_backup_job_state();
+    pb_backup_job_state_set_schedule(&job, "daily");
+    pb_backup_job_state_set_planner(&job, "n1");
+    pb_backup_job_state_add_run(&job, &arena, NULL, &run);
+    Atoll__Replication__V1__JobState copy = pb_replication_job_state();
+    pb_replication_job_state_set_target(&copy, "n2");
+    pb_replication_job_state_set_last_sync(&copy, 100);
+    pb_replication_job_state_set_fail_count(&copy, 2);
+    put_state(&tree, ".state/backup/jobs/off", &job.base);
+    put_state(&tree, ".state/backup/jobs/on", &job.base);
+    put_state(&tree, ".state/backup/replication/100-0", &copy.base);
+    put_text(&tree, "jobs.cfg", "vzdump: on\n\tall 1\n\nvzdump: off\n\tenabled 0\n\tall 1\n");
+    put_text(&tree, "replication.cfg",
+             "local: 100-0\n\ttarget n2\n\nlocal: 100-1\n\ttarget off\n\tdisable 1\n");
+    config_health_write(&(struct config_health){.status = status, .tree = &tree, .now_s = 1000}, NULL, &out);
+    config_tree_done(&tree);
+    expect_part("\natoll_cluster_quorate{id=\"cluster\"} 0\n");
+    expect_part("\natoll_backup_job_success{id=\"job/on\",node=\"n1\",type=\"vzdump\"} 0\n");
+    expect_part("\natoll_backup_job_age_seconds{id=\"job/on\",node=\"n1\",type=\"vzdump\"} 60\n");
+    expect_part("_lag_seconds{id=\"replication/100-0\",guest=\"qemu/100\",target=\"n2\"} 900\n");
+    expect_part("_failures{id=\"replication/100-0\",guest=\"qemu/100\",target=\"n2\"} 2\n");
+    assert_null(strstr(out.data, "off"));
+    assert_null(strstr(out.data, "witness"));
+}
+
+static void a_guest_is_covered_if_an_enabled_job_selects_it(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *options;
+        int covered;
+    } cases[] = {{"all 1", 1},     {"vmid 101,100", 1},       {"exclude 101", 1},      {"exclude 100", 0},
+                 {"vmid 1000", 0}, {"all 1\n\tenabled 0", 0}, {"all 1\n\tnode n2", 0}, {"pool other", 0}};
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        struct config_tree tree;
+        config_tree_init(&tree, 1);
+        put_text(&tree, "jobs.cfg", atl_arena_format(&arena, "vzdump: job\n\t%s\n", cases[i].options));
+        atl_buf_reset(&out);
+        config_health_write(&(struct config_health){.status = status, .tree = &tree}, NULL, &out);
+        config_tree_done(&tree);
+        expect_part(atl_arena_format(&arena, "_backup_covered{id=\"qemu/100\"} %d\n", cases[i].covered));
+    }
 }
 
 static void packets_end_with_whole_lines(void **state)
@@ -221,6 +289,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         METRICS(numbers_have_no_exponent_and_six_decimals_at_most),
         METRICS(each_format_escapes_names),
+        METRICS(health_tells_the_age_and_result_of_enabled_jobs),
+        METRICS(a_guest_is_covered_if_an_enabled_job_selects_it),
         METRICS(packets_end_with_whole_lines),
         METRICS(the_history_gets_averages_and_no_usage_of_a_stopped_guest),
         METRICS(a_batch_cannot_name_other_files),

@@ -7,6 +7,10 @@
 /* Appends the objects that the subject may audit. A NULL subject sees all. */
 void config_prometheus_write(struct config_samples *samples, struct atl_subject *subject,
                              struct atl_buf *out);
+/* Appends a label to a list of labels, with its value escaped. A NULL value adds nothing. */
+void config_prometheus_label(struct atl_buf *out, const char *name, const char *value);
+/* Appends the lines of one metric, and frees their buffer. */
+void config_prometheus_move(struct atl_buf *family, struct atl_buf *out);
 
 /* These append the objects with known figures. time: seconds since 1970. */
 void config_influx_write(struct config_samples *samples, int64_t time, struct atl_buf *out);

@@ -39,6 +39,23 @@ static void write_tags(const struct config_sample *sample, struct atl_buf *out)
     write_tag(out, "type", row->plugintype);
 }
 
+/* A text field. Tags and states need no escapes, so any character that would need one is replaced. */
+static void write_text_field(struct atl_buf *out, const char *name, const char *value)
+{
+    atl_buf_printf(out, ",%s=\"", name);
+    for (const uint8_t *at = (const uint8_t *)(value != NULL ? value : ""); *at != '\0'; at++)
+        atl_buf_char(out, (char)(*at >= ' ' && *at <= '~' && *at != '\\' && *at != '"' ? *at : '_'));
+    atl_buf_char(out, '"');
+}
+
+/* These are fields and not tags, so that a series continues when they change. */
+static void write_guest_state(const Atoll__Cluster__V1__ResourcesRow *row, struct atl_buf *out)
+{
+    write_text_field(out, "status", row->status);
+    atl_buf_text(out, row->template_ ? ",template=1" : ",template=0");
+    write_text_field(out, "tags", row->tags);
+}
+
 static void write_measurements(const struct config_sample *sample, const char *line_end, struct atl_buf *out)
 {
     const struct config_metrics_of_kind *table = &config_kinds[sample->kind];
@@ -59,8 +76,11 @@ static void write_measurements(const struct config_sample *sample, const char *l
         atl_buf_char(out, '=');
         config_value_write(out, sample->value[metric->figure]);
     }
-    if (group != NULL)
-        atl_buf_text(out, line_end);
+    if (group == NULL)
+        return;
+    if (sample->kind == CONFIG_KIND_GUEST)
+        write_guest_state(sample->row, out);
+    atl_buf_text(out, line_end);
 }
 
 void config_influx_write(struct config_samples *samples, int64_t time, struct atl_buf *out)

@@ -10,7 +10,7 @@ struct families {
     struct atl_buf figures[CONFIG_FIGURES];
 };
 
-static void write_label(struct atl_buf *out, const char *name, const char *value)
+void config_prometheus_label(struct atl_buf *out, const char *name, const char *value)
 {
     if (value == NULL)
         return;
@@ -54,7 +54,7 @@ static void add_sample(struct families *families, const struct config_sample *sa
     const struct config_metrics_of_kind *table = &config_kinds[sample->kind];
     const Atoll__Cluster__V1__ResourcesRow *row = sample->row;
     atl_buf_reset(labels);
-    write_label(labels, "id", row->id);
+    config_prometheus_label(labels, "id", row->id);
     write_line(&families->up, table->name, &up, labels, sample->up ? 1 : 0);
     for (size_t i = 0; i < table->count; i++) {
         enum config_figure figure = table->metrics[i].figure;
@@ -63,20 +63,21 @@ static void add_sample(struct families *families, const struct config_sample *sa
             write_line(&families->figures[figure], table->name, &table->metrics[i], labels,
                        sample->value[figure] / (percent ? 100 : 1));
     }
-    write_label(labels, "node", row->node);
-    write_label(labels, "name", row->name);
-    write_label(labels, "storage", row->storage);
-    write_label(labels, "type", sample->kind == CONFIG_KIND_STORAGE ? row->plugintype : row->type);
-    write_label(labels, "status", row->status);
-    write_label(labels, "pool", row->pool);
-    write_label(labels, "tags", row->tags);
-    write_label(labels, "lock", row->lock);
-    write_label(labels, "hastate", row->hastate);
-    write_label(labels, "template", row->has_template_ && row->template_ ? "1" : NULL);
+    config_prometheus_label(labels, "node", row->node);
+    config_prometheus_label(labels, "name", row->name);
+    config_prometheus_label(labels, "storage", row->storage);
+    config_prometheus_label(labels, "type",
+                            sample->kind == CONFIG_KIND_STORAGE ? row->plugintype : row->type);
+    config_prometheus_label(labels, "status", row->status);
+    config_prometheus_label(labels, "pool", row->pool);
+    config_prometheus_label(labels, "tags", row->tags);
+    config_prometheus_label(labels, "lock", row->lock);
+    config_prometheus_label(labels, "hastate", row->hastate);
+    config_prometheus_label(labels, "template", row->has_template_ && row->template_ ? "1" : NULL);
     write_line(&families->info, table->name, &info, labels, 1);
 }
 
-static void move_family(struct atl_buf *family, struct atl_buf *out)
+void config_prometheus_move(struct atl_buf *family, struct atl_buf *out)
 {
     if (family->length > 0)
         atl_buf_add(out, family->data, family->length);
@@ -86,10 +87,10 @@ static void move_family(struct atl_buf *family, struct atl_buf *out)
 
 static void move_families(struct families *families, struct atl_buf *out)
 {
-    move_family(&families->info, out);
-    move_family(&families->up, out);
+    config_prometheus_move(&families->info, out);
+    config_prometheus_move(&families->up, out);
     for (size_t i = 0; i < CONFIG_FIGURES; i++)
-        move_family(&families->figures[i], out);
+        config_prometheus_move(&families->figures[i], out);
 }
 
 void config_prometheus_write(struct config_samples *samples, struct atl_subject *subject, struct atl_buf *out)
