@@ -1,12 +1,14 @@
 /* Creates, changes, removes and starts jobs of both types. */
 #include <string.h>
 
+#include "atoll/backup/v1/job_state.msg.h"
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/backup/v1/purge.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
 #include "pure/job_state.h"
+#include "task/request.h"
 
 struct job_edit {
     const struct backup_agent *agent;
@@ -191,8 +193,10 @@ static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage
     bool is_pending = false;
     (void)backup_schedule_due(&schedule); /* this run covers an event that is due */
     backup_schedule_plan(&schedule, &guests, schedule.now, true);
-    for (size_t i = 0; i < schedule.state->n_run; i++)
+    for (size_t i = 0; i < schedule.state->n_run; i++) {
         is_pending = is_pending || schedule.state->run[i]->n_vmid > 0;
+        pb_backup_node_run_copy_user(schedule.state->run[i], edit.arena, atl_task_owner(request));
+    }
     if (!is_pending)
         return atl_fail(err, ATL_E_STATE, "id", "job '%s' selects no guest", edit.id);
     backup_scheduler_store(edit.agent, &schedule, txn);

@@ -107,7 +107,7 @@ static enum atl_code start_task(const struct backup_scheduler *scheduler,
     const uint64_t request_id[2] = {atl_fnv64(ATL_FNV64_INIT, plan, strlen(plan)), (uint64_t)run->due};
     const struct atl_task_start start = {.type = is_test ? "restoretest" : "vzdump",
                                          .id = "",
-                                         .user = "root@pam",
+                                         .user = run->requested && run->user != NULL ? run->user : "root@pam",
                                          .spec = &spec->base,
                                          .request_id = (const uint8_t *)request_id};
     if (!is_test && spec->settings->options->stop &&
