@@ -193,6 +193,7 @@ struct content {
     size_t volume_capacity;
     size_t row_capacity;
     struct atl_arena *arena;
+    bool latest;
 };
 
 static void add_backup_fields(Atoll__Storage__V1__ContentRow *row, const struct storage_volume *volume,
@@ -259,6 +260,25 @@ static int by_volid(const void *a, const void *b)
     return strcmp((*left)->volid, (*right)->volid);
 }
 
+static int by_guest_and_age(const void *a, const void *b)
+{
+    const Atoll__Storage__V1__ContentRow *left = *(Atoll__Storage__V1__ContentRow *const *)a;
+    const Atoll__Storage__V1__ContentRow *right = *(Atoll__Storage__V1__ContentRow *const *)b;
+    if (left->vmid != right->vmid)
+        return left->vmid < right->vmid ? -1 : 1;
+    return left->ctime != right->ctime ? (left->ctime > right->ctime ? -1 : 1) : by_volid(a, b);
+}
+
+static void keep_latest(Atoll__Storage__V1__ListContentReply *reply)
+{
+    size_t kept = 0;
+    qsort(reply->entry, reply->n_entry, sizeof(void *), by_guest_and_age);
+    for (size_t i = 0; i < reply->n_entry; i++)
+        if (reply->entry[i]->vmid != (kept > 0 ? reply->entry[kept - 1]->vmid : 0))
+            reply->entry[kept++] = reply->entry[i];
+    reply->n_entry = kept;
+}
+
 static void on_content_listed(struct storage_job *job)
 {
     const struct content *content = job->extra;
@@ -272,6 +292,8 @@ static void on_content_listed(struct storage_job *job)
         if (storage_job_may_see(job, &content->volumes[i], NULL) == ATL_OK)
             reply->entry[reply->n_entry++] = content->rows[i];
     }
+    if (content->latest)
+        keep_latest(reply);
     qsort(reply->entry, reply->n_entry, sizeof(void *), by_volid);
     job->output = &reply->base;
     storage_job_end(job);
@@ -288,6 +310,7 @@ static void rpc_list_content(struct atl_request *request, const ProtobufCMessage
     content->arena = &job->arena;
     content->filter = STORAGE_CONTENTS;
     content->vmid = list->has_vmid ? list->vmid : 0;
+    content->latest = list->latest;
     if (list->content != NULL &&
         !storage_content_from_text(list->content, strlen(list->content), &content->filter))
         job->code =
