@@ -126,6 +126,9 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     if (info->state == ATL_TASK_STOPPED) {
         reply.exitstatus = info->exit;
         pb_task_get_status_reply_set_endtime(&reply, info->ended);
+    } else if (info->progress >= 0) {
+        pb_task_get_status_reply_set_progress(&reply, info->progress);
+        reply.progress_text = info->progress_text;
     }
     atl_request_reply(request, &reply.base);
 }
