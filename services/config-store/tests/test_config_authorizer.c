@@ -205,6 +205,7 @@ static const char *const table[][2] = {
     {"DELETE /access/ticket", USERS},
     {"* /access/ticket", WORLD},
     {"GET /access/domains", WORLD},
+    {"GET /cluster/login-options", WORLD},
     {"POST /access/vncticket", WORLD},
     {"* " GUEST "/{vmid}/@(vnc*|termproxy|spiceproxy|sendkey)", "PVE@(Admin|VMAdmin|VMUser)"},
     {"* /nodes/{node}/@(vnc*|termproxy|spiceshell)", "PVE@(Admin|SysAdmin)"},

@@ -88,6 +88,19 @@ static void handle_get(struct atl_request *request, const ProtobufCMessage *inpu
     atl_request_reply(request, &reply.base);
 }
 
+static void handle_get_login(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    size_t size = 0;
+    const char *text = config_text_ahead(user, DATACENTER, &size);
+    const Atoll__Cluster__V1__Datacenter *options =
+        config_datacenter_read(text, size, atl_request_arena(request));
+    Atoll__Cluster__V1__LoginOptions reply = pb_cluster_login_options();
+    reply.consent_text = options->consent_text;
+    reply.language = options->language;
+    atl_request_reply(request, &reply.base);
+}
+
 /* --- changing --- */
 
 static bool change_options(struct config_edit *edit, const void *params)
@@ -121,6 +134,7 @@ static void handle_set(struct atl_request *request, const ProtobufCMessage *inpu
 
 void config_serve_options(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {{"GetOptions", handle_get}, {"SetOptions", handle_set}};
+    static const struct atl_handler handlers[] = {
+        {"GetOptions", handle_get}, {"GetLoginOptions", handle_get_login}, {"SetOptions", handle_set}};
     atl_bus_serve(config->bus, &atl_svc_cluster_v1_DatacenterOptions, handlers, ATL_COUNT(handlers), config);
 }
