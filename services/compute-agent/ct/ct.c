@@ -323,6 +323,23 @@ static Atoll__Store__V1__Stalls *stalls_of(const struct compute_ct_usage *use, s
     return stalls;
 }
 
+static void refresh_addresses(const struct compute_ct_module *module, struct compute_ct_guest *guest,
+                              uint64_t uptime_s)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Lxc__V1__GetInterfacesReply list = ATOLL__LXC__V1__GET_INTERFACES_REPLY__INIT;
+    const atl_ns now = atl_loop_now(module->compute->loop);
+    if (now < guest->addresses_due)
+        return;
+    guest->addresses = (struct compute_addresses){0};
+    if (module->driver->interfaces(&guest->run, &arena, &list, NULL) != ATL_OK)
+        list.n_entry = 0;
+    for (size_t i = 0; i < list.n_entry; i++)
+        for (size_t k = 0; k < list.entry[i]->n_ip_addresses; k++)
+            compute_addresses_add(&guest->addresses, list.entry[i]->ip_addresses[k]->ip_address);
+    guest->addresses_due = now + (atl_ns)compute_addresses_pause_s(&guest->addresses, uptime_s) * ATL_SECOND;
+}
+
 static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *module,
                                                    const struct compute_guest_info *info,
                                                    struct atl_arena *arena)
@@ -350,6 +367,10 @@ static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *mod
     pb_store_guest_status_set_netin(row, use.net_in_bytes);
     pb_store_guest_status_set_netout(row, use.net_out_bytes);
     pb_store_guest_status_set_uptime(row, use.uptime_s);
+    if (info->nets != 0)
+        refresh_addresses(module, guest, use.uptime_s);
+    if (guest->addresses.text[0] != '\0')
+        pb_store_guest_status_copy_ip(row, arena, guest->addresses.text);
     if (module->host.cgroup_version == 2)
         row->stalls = stalls_of(&use, arena);
     if (row->maxdisk == 0)

@@ -6,6 +6,7 @@
 #include "compute.h"
 #include "core/ct/doc.h"
 #include "core/ct/helper_spec.h"
+#include "core/guest/addresses.h"
 #include "drivers/lxc_driver.h"
 #include "guest/cleanup.h"
 #include "guest/guest_info.h"
@@ -23,6 +24,8 @@ struct compute_ct_guest {
     uint64_t cpu_ns; /* at the last sample */
     atl_ns sampled_at;
     double cpu_cores; /* used between the last two samples, in cores */
+    struct compute_addresses addresses;
+    atl_ns addresses_due; /* time to read them again */
 };
 
 enum { COMPUTE_CT_NETS = 32 };

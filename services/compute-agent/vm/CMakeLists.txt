@@ -1,5 +1,5 @@
 # Virtual machines.
-target_sources(atoll-compute-agent PRIVATE accel.c bitmaps.c hypervisor.c json.c live_state.c permissions.c qmp.c
+target_sources(atoll-compute-agent PRIVATE accel.c addresses.c bitmaps.c hypervisor.c json.c live_state.c permissions.c qmp.c
   qmp_state.c rpc.c rpc_agent.c
   rpc_create.c rpc_status.c rpc_update.c task.c task_cloudinit.c task_create.c task_models.c task_power.c task_timeout.c task_update.c
   task_volume.c unplug.c update_wait.c vm.c volume_lookup.c)

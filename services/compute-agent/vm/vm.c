@@ -151,6 +151,10 @@ static void merge_sample(const struct compute_vm_guest *before, const struct com
     bool same = before != NULL && before->sample.process.pid == now->process.pid;
     *vm = (struct compute_vm_guest){
         .sample = *now, .seen_at = at, .cpu = cpu_share(same ? before : NULL, now, at)};
+    if (same) {
+        vm->addresses = before->addresses;
+        vm->addresses_due = before->addresses_due;
+    }
     if (same && now->memhost == 0 && before->sample.memhost > 0)
         reuse_counters(&before->sample, &vm->sample);
     track_silence(same ? before : NULL, now->memhost > 0, at, vm);
@@ -260,6 +264,8 @@ static void status_running(const struct compute_vm_guest *vm, struct atl_arena *
     pb_store_guest_status_set_netin(guest, sample->netin);
     pb_store_guest_status_set_netout(guest, sample->netout);
     pb_store_guest_status_set_uptime(guest, compute_sample_uptime_s(sample, atl_clock_boot() / ATL_MS));
+    if (vm->addresses.text[0] != '\0')
+        pb_store_guest_status_copy_ip(guest, arena, vm->addresses.text);
     if (sample->state == COMPUTE_PAUSED || sample->unresponsive)
         guest->qmpstatus = atl_arena_strdup(arena, compute_sample_qmpstatus(sample));
     if (sample->state == COMPUTE_PAUSED)
@@ -441,6 +447,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                        .user = qemu};
     qemu->hypervisor = compute_hypervisor_open(&options);
     qemu->unplugs = compute_vm_unplugs_open(qemu, prefix);
+    qemu->addresses = compute_vm_addresses_open(qemu);
     qemu->hardware = compute_hardware_open(compute, qemu->hypervisor);
     compute_vm_rpc_serve(qemu);
     return ATL_OK;
@@ -454,6 +461,7 @@ static void module_close(void *self)
     compute_vm_accel_close(qemu);
     compute_hypervisor_close(&qemu->hypervisor);
     compute_vm_unplugs_close(&qemu->unplugs);
+    compute_vm_addresses_close(&qemu->addresses);
     compute_hardware_close(&qemu->hardware);
     compute_vm_waits_free(qemu);
     compute_vm_exits_free(qemu);

@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "atoll/qemu/v1/work.pb-c.h"
 #include "compute.h"
+#include "core/guest/addresses.h"
 #include "core/guest/guest_states.h"
 #include "core/vm/config.h"
 #include "guest/cleanup.h"
@@ -18,6 +19,8 @@ struct compute_vm_guest {
     atl_ns silent_since; /* time of the first sample in a row that QEMU did not answer; 0: it answers */
     double cpu;          /* used share of its processors, 0..1 */
     uint64_t net_before, disk_before;
+    struct compute_addresses addresses;
+    atl_ns addresses_due; /* time of the next question for them */
 };
 
 struct compute_vm_wait;
@@ -43,6 +46,7 @@ struct compute_vm_module {
     uint32_t powered_vmid; /* the guest of the latest power task; the samples may lag behind it */
     atl_ns powered_until;
     struct compute_vm_receive *receives; /* requests that wait until a task listens */
+    struct compute_vm_addresses *addresses;
 };
 
 /* --- state --- */
@@ -130,6 +134,10 @@ void compute_vm_warn_ignored(struct atl_request *request, const Atoll__Qemu__V1_
 /* Completes the removal of devices that a guest releases after the request has ended. */
 struct compute_vm_unplugs *compute_vm_unplugs_open(struct compute_vm_module *qemu, const char *prefix);
 void compute_vm_unplugs_close(struct compute_vm_unplugs **unplugs); /* close the hypervisor first */
+
+/* Keeps the addresses of the running guests current. */
+struct compute_vm_addresses *compute_vm_addresses_open(struct compute_vm_module *qemu);
+void compute_vm_addresses_close(struct compute_vm_addresses **addresses); /* close the hypervisor first */
 
 /* Starts a task that changes the configuration. When it ends, the request is answered with no data or with
  * its error. delay, unless 0: the method answers TaskRef, with the id if the task takes longer than this. */

@@ -284,12 +284,28 @@ static void done_requests_are_remembered_for_ten_minutes(void **state)
     config_reply_cache_free(&done);
 }
 
+static void a_guest_row_has_the_addresses_of_its_file(void **state)
+{
+    (void)state;
+    set_guest_file("nodes/pve1/qemu-server/100.conf",
+                   "ipconfig0: ip=10.0.0.5/24,gw=10.0.0.1,ip6=fd00::5/64,gw6=fd:0:0:0:0:0:0:11\n"
+                   "ipconfig1: ip=dhcp\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\nnet2\n"
+                   "net1: bridge=vmbr0,macaddr=BC:24:11:00:00:02\n[old]\nnet0: virtio=BC:24:11:00:00:03\n");
+    assert_true(push(1, 1, true, 100, 0));
+    assert_string_equal(guest_row(100)->ip, "10.0.0.5,fd00::5");
+    assert_string_equal(guest_row(100)->mac, "BC:24:11:00:00:01,BC:24:11:00:00:02");
+    set_guest_file("nodes/pve1/qemu-server/100.conf", "name: web\n");
+    assert_null(guest_row(100)->ip);
+    assert_null(guest_row(100)->mac);
+}
+
 #define VIEW(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         VIEW(a_guest_row_combines_file_and_push),
+        VIEW(a_guest_row_has_the_addresses_of_its_file),
         VIEW(a_resource_shows_its_ha_state),
         VIEW(a_guest_that_moves_is_the_other_nodes),
         VIEW(a_gap_is_seen_and_filled_by_a_full_push),

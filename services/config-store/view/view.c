@@ -52,6 +52,17 @@ static void load_ha_state(struct config_view *view, const struct config_guest_pa
     update_ha_state(view, path + prefix, config_tree_get(config_store_tree(view->config->store), path));
 }
 
+static void load_maintenance(struct config_view *view, const char *node)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct config_file *file = config_tree_get(config_store_tree(view->config->store),
+                                                     atl_arena_format(&arena, ATL_HA_NODE "%s", node));
+    const Atoll__Ha__V1__NodeRecord *record = NULL;
+    if (file != NULL)
+        record = (const void *)atl_unpack(&atl_msg_ha_v1_NodeRecord, file->bytes, file->size, &arena);
+    config_status_maintenance(view->status, node, record != NULL && record->maintenance);
+}
+
 static bool has_files_below(const struct config_tree *tree, const char *node, const char *folder)
 {
     ATL_FREE_AT_EXIT char *prefix = atl_format("nodes/%s/%s/", node, folder);
@@ -95,6 +106,8 @@ static void on_change(const char *path, const struct config_file *file, void *us
         view->pools_changed = true;
     } else if (strncmp(path, ATL_HA_RESOURCE_RECORD, strlen(ATL_HA_RESOURCE_RECORD)) == 0) {
         update_ha_state(view, path + strlen(ATL_HA_RESOURCE_RECORD), file);
+    } else if (strncmp(path, ATL_HA_NODE, strlen(ATL_HA_NODE)) == 0) {
+        load_maintenance(view, path + strlen(ATL_HA_NODE));
     } else if (strcmp(path, "datacenter.cfg") == 0) {
         free(view->options);
         view->options = file != NULL ? atl_file_plain(path, file->bytes, file->size) : NULL;
@@ -105,6 +118,7 @@ static void on_change(const char *path, const struct config_file *file, void *us
             config_status_node(view->status, path + 11);
         else
             config_status_forget_node(view->status, path + 11);
+        load_maintenance(view, path + 11);
     }
     config_events_file(view->config->events, path, file);
 }

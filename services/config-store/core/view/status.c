@@ -7,6 +7,7 @@
 
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "core/tree/options.h"
+#include "core/view/addresses.h"
 #include "core/view/status_internal.h"
 
 struct config_status *config_status_new(void)
@@ -16,11 +17,19 @@ struct config_status *config_status_new(void)
 
 static void free_row(Atoll__Cluster__V1__ResourcesRow *row)
 {
-    char *const texts[] = {row->id,     row->name,    row->node,      row->pool,        row->tags,
-                           row->lock,   row->type,    row->storage,   row->plugintype,  row->content,
-                           row->status, row->hastate, row->qmpstatus, row->pause_reason};
+    char *const texts[] = {row->id,         row->name,         row->node,   row->pool,
+                           row->tags,       row->lock,         row->type,   row->storage,
+                           row->plugintype, row->content,      row->status, row->hastate,
+                           row->qmpstatus,  row->pause_reason, row->ip,     row->mac};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         free(texts[i]);
+}
+
+static void free_guest(struct config_guest_row *guest)
+{
+    free_row(&guest->row);
+    free(guest->fixed_ip);
+    free(guest);
 }
 
 static void set_text(char **field, const char *text)
@@ -39,10 +48,8 @@ void config_status_free(struct config_status **pointer)
         return;
     for (size_t i = 0; i < status->sender_count; i++)
         free(status->senders[i].warnings);
-    for (size_t i = 0; i < status->guest_count; i++) {
-        free_row(&status->guests[i]->row);
-        free(status->guests[i]);
-    }
+    for (size_t i = 0; i < status->guest_count; i++)
+        free_guest(status->guests[i]);
     for (size_t i = 0; i < status->storage_count; i++) {
         free_row(&status->storages[i]->row);
         free(status->storages[i]);
@@ -116,8 +123,7 @@ static void remove_guest(struct config_status *status, uint32_t vmid)
     size_t at = guest_seek(status, vmid);
     if (at == status->guest_count || status->guests[at]->vmid != vmid)
         return;
-    free_row(&status->guests[at]->row);
-    free(status->guests[at]);
+    free_guest(status->guests[at]);
     memmove(&status->guests[at], &status->guests[at + 1],
             (status->guest_count - at - 1) * sizeof status->guests[0]);
     status->guest_count--;
@@ -132,6 +138,17 @@ static void read_config(Atoll__Cluster__V1__ResourcesRow *row, const char *text,
     set_text(&row->lock, config_line_value(text, "lock", value, sizeof value) ? value : NULL);
     pb_cluster_resources_row_set_template(row, config_line_value(text, "template", value, sizeof value) &&
                                                    strcmp(value, "1") == 0);
+}
+
+static void read_addresses(struct config_guest_row *guest, const char *text)
+{
+    ATL_BUF_AT_EXIT struct atl_buf macs = {0};
+    ATL_BUF_AT_EXIT struct atl_buf ips = {0};
+    config_addresses_read(text, &macs, &ips);
+    set_text(&guest->row.mac, macs.data);
+    set_text(&guest->fixed_ip, ips.data);
+    if (!guest->reports_ip)
+        set_text(&guest->row.ip, guest->fixed_ip);
 }
 
 void config_status_guest(struct config_status *status, const struct config_guest_path *guest,
@@ -156,6 +173,7 @@ void config_status_guest(struct config_status *status, const struct config_guest
         forget_state(row); /* it moved: the new node will report its state */
     set_text(&row->node, guest->node);
     read_config(row, text, guest->type == CONFIG_QEMU);
+    read_addresses(found, text);
     config_status_node(status, guest->node);
 }
 
@@ -198,6 +216,8 @@ static void update_guest(struct config_status *status, const char *node,
         set_text(&row->status, from->qmpstatus); /* monitoring must not take this guest for healthy */
     set_text(&row->qmpstatus, from->qmpstatus);
     set_text(&row->pause_reason, from->pause_reason);
+    found->reports_ip = from->ip != NULL;
+    set_text(&row->ip, found->reports_ip ? from->ip : found->fixed_ip);
     COPY(row, from, cpu, double);
     COPY(row, from, maxcpu, double);
     COPY(row, from, mem, int64_t);
@@ -289,6 +309,13 @@ void config_status_member(struct config_status *status, const char *name, bool o
     node->online = online;
     node->presence = presence;
     set_text(&node->row.status, online ? "online" : "offline");
+}
+
+void config_status_maintenance(struct config_status *status, const char *name, bool is_on)
+{
+    struct config_node_row *node = find_node(status, name);
+    if (node != NULL)
+        node->row.has_maintenance = node->row.maintenance = is_on;
 }
 
 static void update_node(struct config_node_row *node, const Atoll__Store__V1__NodeStatus *from)

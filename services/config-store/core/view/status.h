@@ -20,6 +20,8 @@ struct config_guest_row {
     uint32_t vmid;
     char acl_path[24]; /* "/vms/100" */
     struct config_figures metrics;
+    char *fixed_ip; /* from its file; the row has it unless the agent reports addresses */
+    bool reports_ip;
 };
 
 struct config_storage_row {
@@ -72,6 +74,8 @@ void config_status_forget_node(struct config_status *status, const char *node);
  * returns. A member with silent agents is "unknown".
  */
 void config_status_member(struct config_status *status, const char *node, bool online);
+/* Marks a node as in maintenance. Ignores an unknown node. */
+void config_status_maintenance(struct config_status *status, const char *node, bool is_on);
 
 /*
  * Applies an agent's push. service: the sender's name on the bus. Returns false if an earlier push is
