@@ -1,5 +1,6 @@
 """A web server that publishes images, on the loopback interface of a test node."""
 import contextlib
+import copy
 import ctypes
 import hashlib
 import json
@@ -73,7 +74,7 @@ class Request(BaseHTTPRequestHandler):
         self.answer(206, body[first:last + 1], {"ETag": tag, "Content-Range": f"bytes {first}-{last}/{len(body)}"}, cut)
 
     def do_GET(self) -> None:
-        self.server.requests.append(self)
+        self.server.requests.append(copy.copy(self))  # one object serves all requests of a connection
         found = self.server.files.get(self.path.partition("?")[0].replace("%3A", ":"))
         if found is None:
             self.answer(404, b"no such file")

@@ -11,6 +11,7 @@ export function SettingsTabs({ current }: { current: string }) {
     const own = [
         { href: '/settings', title: sections('options') },
         { href: '/settings/metrics', title: places('metrics') },
+        { href: '/settings/images', title: places('imageSources') },
     ];
     const mapped = MAPPING_KINDS.map((kind) => ({ href: `/mappings/${kind}`, title: mappings(kind) }));
     const links = [...(mayAnywhere('Sys.Audit') ? own : []), ...(mayAnywhere('Mapping.') ? mapped : [])];

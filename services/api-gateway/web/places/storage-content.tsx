@@ -1,21 +1,21 @@
 // The volumes of one type on a storage.
 import { call } from '../app/api';
-import { lacks } from '../app/rights';
+import { lacks, may } from '../app/rights';
 import { query } from '../app/router';
 import { toText } from '../core/schema';
 import { formatValue } from '../forms/answer';
 import type { Row } from '../forms/data';
-import { FormPanel } from '../forms/form';
-import { closePanel, openPanel } from '../forms/panel';
-import { hasForm, labelOf } from '../forms/schema';
+import { openPanel } from '../forms/panel';
+import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Button } from '../ui/button';
 import { t as forms } from '../words/forms';
+import { t as gallery } from '../words/gallery';
 import { t } from '../words/sections';
+import { DownloadPanel, PullPanel } from './storage-download';
 import { UploadPanel, type UploadTarget } from './storage-upload';
 
 const CONTENT = '/nodes/{node}/storage/{storage}/content';
-const DOWNLOAD = 'POST /nodes/{node}/storage/{storage}/download-url';
 const UPLOADED = ['iso', 'vztmpl', 'import'];
 
 const nameOf = (row: Row) => toText(row.volid).replace(/^[^:]*:(.*\/)?/, '');
@@ -23,24 +23,15 @@ const nameOf = (row: Row) => toText(row.volid).replace(/^[^:]*:(.*\/)?/, '');
 function Transfer({ target }: { target: UploadTarget }) {
     const action = query.value.get('action');
     if (action === 'upload') return <UploadPanel target={target} />;
-    if (action !== 'download' || !hasForm(DOWNLOAD)) return null;
-    return (
-        <FormPanel
-            title={t('download')}
-            verb={t('download')}
-            method={DOWNLOAD}
-            fixed={{ ...target }}
-            first={['url', 'filename', 'checksum', 'checksum-algorithm']}
-            initial={({ url = '' }) => ({ filename: url.replace(/[?#].*/, '').replace(/.*\//, '') })}
-            onClose={closePanel}
-        />
-    );
+    if (action === 'pull') return <PullPanel target={target} />;
+    return action === 'download' ? <DownloadPanel target={target} /> : null;
 }
 
 export function StorageContent(target: UploadTarget) {
     const { node, storage, content } = target;
     const uploads = UPLOADED.includes(content);
     const refusal = lacks(`/storage/${storage}`, 'Datastore.AllocateTemplate');
+    const offline = lacks(`/nodes/${node}`, 'Sys.AccessNetwork');
     const owner = {
         title: t('guest'),
         cell: (row: Row) => !!row.vmid && <a href={`/guest/${row.vmid}`}>{toText(row.vmid)}</a>,
@@ -71,8 +62,13 @@ export function StorageContent(target: UploadTarget) {
             remove={removal}
             panel={uploads && <Transfer target={target} />}
         >
-            {uploads && hasForm(DOWNLOAD) && (
-                <Button refusal={refusal} onClick={() => openPanel({ action: 'download' })}>
+            {content === 'vztmpl' && (
+                <Button refusal={refusal ?? offline} onClick={() => openPanel({ action: 'pull' })}>
+                    {gallery('pull')}
+                </Button>
+            )}
+            {uploads && (
+                <Button refusal={refusal ?? (may('/', 'Sys.Modify') ? undefined : offline)} onClick={() => openPanel({ action: 'download' })}>
                     {t('download')}
                 </Button>
             )}
