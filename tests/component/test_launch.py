@@ -84,6 +84,7 @@ class Launch(unittest.TestCase):
         self.assertEqual((config["cpu"], config["ciuser"], config["cores"], "AAAAC3" in config["sshkeys"]),
                          ("x86-64-v3", "debian", 2, True))
         self.assertEqual(self.rest.get(self.env.path("qemu", 100, "agent", "get-host-name"))["result"]["host-name"], "web")
+        self.assertIn("packages:\n  - qemu-guest-agent\n", self.shell("qm cloudinit dump 100 user"))
         self.shell("pvesm free local:import/debian-13-cloud-amd64.qcow2; qm snapshot 100 one --vmstate 1; qm rollback 100 one\n"
                    "qm clone 100 101 --full; vzdump 100 --storage local\n"
                    f"qmrestore $(ls {self.folder}/dump/*.vma*) 102 --unique --start")

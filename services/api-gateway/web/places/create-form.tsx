@@ -53,8 +53,8 @@ function propose(facts: Facts, edits: Values): Values {
     return {
         vmid: facts.vmid,
         image,
-        preset: preset.id,
-        [nameInput(facts)]: proposeName(edits.image ?? image, preset.id, edits.vmid ?? facts.vmid),
+        preset: preset.id!,
+        [nameInput(facts)]: proposeName(edits.image ?? image, preset.id!, edits.vmid ?? facts.vmid),
         cores: String(preset.cores),
         memory: String(preset.memory),
         'disk-size': String(preset['disk-size']),
@@ -94,7 +94,7 @@ function absentOf(facts: Facts, values: Values): string[] {
 function driverNote({ stock: { node, images } }: Facts, values: Values): FormNote {
     if (values.drivers) return { tone: 'info', text: t('useDrivers') };
     const storage = storageFor(node, 'iso');
-    const image = images.find(({ id, kind }) => kind === 'iso' && isDriverIso(id))?.id;
+    const image = images.find(({ id, kind }) => kind === 'iso' && isDriverIso(id!))?.id;
     if (!storage || !image) return { text: t('needsDrivers') };
     const method = 'POST /nodes/{node}/storage/{storage}/download-image';
     const run = () => void runChange(t('getDrivers'), call(method, { node, storage, image, kind: 'iso' }));
@@ -148,7 +148,7 @@ function Form(facts: Facts) {
             absent={(values) => absentOf(facts, values)}
             hide={imageKind === 'iso' || imageKind === 'oci' ? [] : ['image']}
             choices={{
-                preset: presets.map(({ id, title }) => ({ value: id, label: title })),
+                preset: presets.map(({ id, title }) => ({ value: id!, label: title! })),
                 storage: storageOptions(facts),
                 ...(facts.bridges.length > 0 && { bridge: facts.bridges }),
                 ...(imageKind === 'iso' && { image: isos(false), drivers: isos(true) }),

@@ -36,9 +36,9 @@ function catalogueTiles(props: Props): Tile[] {
     return props.stock.images
         .filter((image) => image.kind === props.kind)
         .map((image) => ({
-            title: image.title,
+            title: image.title!,
             detail: stateOf(image),
-            href: addressOf(props, { image: image.id }),
+            href: addressOf(props, { image: image.id! }),
             words: image.id,
             hidden: !image.featured,
         }));

@@ -43,6 +43,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     cidr: ['Address', '주소'],
     cipassword: ['Password', '비밀번호'],
     citype: ['Format', '형식'],
+    ciagent: ['Install the guest agent', '게스트 에이전트 설치'],
     ciupgrade: ['Upgrade packages', '패키지 업그레이드'],
     ciuser: ['User', '사용자'],
     clipboard: ['Clipboard', '클립보드'],

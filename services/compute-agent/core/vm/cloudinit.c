@@ -216,6 +216,10 @@ static const char *account_data(const Atoll__Qemu__V1__Config *config, struct at
     atl_buf_text(&out, "chpasswd:\n  expire: false\nusers:\n  - default\n");
     atl_buf_printf(&out, "package_upgrade: %s\n",
                    !config->has_ciupgrade || config->ciupgrade ? "true" : "false");
+    if (config->ciagent) /* the device that starts the service appeared before the package */
+        atl_buf_text(&out,
+                     "packages:\n  - qemu-guest-agent\nruncmd:\n  - systemctl start qemu-guest-agent || "
+                     "(rc-update add qemu-guest-agent && rc-service qemu-guest-agent start)\n");
     return atl_arena_strdup(arena, out.data);
 }
 

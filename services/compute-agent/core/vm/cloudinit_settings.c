@@ -24,6 +24,8 @@ const char *compute_cloudinit_settings(const Atoll__Qemu__V1__Config *config, st
     Atoll__Qemu__V1__Config *only = file.main->config;
     only->cicustom = config->cicustom;
     only->citype = config->citype;
+    only->has_ciagent = config->has_ciagent;
+    only->ciagent = config->ciagent;
     only->has_ciupgrade = config->has_ciupgrade;
     only->ciupgrade = config->ciupgrade;
     only->ciuser = config->ciuser;

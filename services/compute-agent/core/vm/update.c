@@ -14,29 +14,10 @@
 
 /* Settings that never become pending: the hypervisor ignores them, or reads them only at the next start. */
 static const char *const immediate_names[] = {
-    "autostart",
-    "cipassword",
-    "citype",
-    "ciupgrade",
-    "ciuser",
-    "description",
-    "freeze",
-    "hookscript",
-    "name",
-    "nameserver",
-    "migrate_speed",
-    "migrate_downtime",
-    "onboot",
-    "protection",
-    "searchdomain",
-    "shares",
-    "sshkeys",
-    "startdate",
-    "startup",
-    "tags",
-    "template",
-    "cicustom",
-    "snapshot-schedule",
+    "autostart",        "cipassword", "citype",     "ciagent",      "ciupgrade",  "ciuser",
+    "description",      "freeze",     "hookscript", "name",         "nameserver", "migrate_speed",
+    "migrate_downtime", "onboot",     "protection", "searchdomain", "shares",     "sshkeys",
+    "startdate",        "startup",    "tags",       "template",     "cicustom",   "snapshot-schedule",
     "vmstatestorage",
 };
 
