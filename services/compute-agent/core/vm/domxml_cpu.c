@@ -103,8 +103,12 @@ static void cpu_flags(struct compute_xml *xml, const char *flags)
     }
 }
 
-static void cpu_level_flags(struct compute_xml *xml, const struct cpu_level *level)
+static void cpu_level_flags(const struct compute_guest *guest, struct compute_xml *xml,
+                            const struct cpu_level *level)
 {
+    /* Under the emulator of QEMU 7.2, Linux does not boot with xsave alone. */
+    if (strstr(level->flags, "xsave") != NULL && !compute_uses_kvm(guest->config, guest->machine))
+        cpu_feature(xml, "require", "xsaveopt", strlen("xsaveopt"));
     for (const char *at = level->flags; *at != '\0';) {
         size_t length = strcspn(at, ",");
         cpu_feature(xml, "require", at, length);
@@ -255,7 +259,7 @@ void compute_xml_cpu(const struct compute_guest *guest, struct compute_xml *xml)
     cpu_address_width(address_bits(guest, kvm && strcmp(type, "host") == 0), kvm && strcmp(type, "host") == 0,
                       xml);
     if (level != NULL)
-        cpu_level_flags(xml, level);
+        cpu_level_flags(guest, xml, level);
     if (!guest->machine->bypasses_cpu_map)
         cpu_flags(xml, host_flags(guest));
     cpu_numa(guest, xml);
