@@ -1,7 +1,9 @@
 """A browser case with the steps that tests of forms share."""
+import os
 from typing import Any
 
 from .browser import BrowserCase
+from .deploy import guests
 
 
 class FormCase(BrowserCase):
@@ -9,6 +11,11 @@ class FormCase(BrowserCase):
         rest = self.env.rest
         rest.wait(rest.post(self.env.path("qemu"), **{"vmid": vmid, "name": f"vm{vmid}", "memory": 64, **settings}))
         self.addCleanup(self.destroy, "qemu", vmid)
+
+    def make_container(self, vmid: int, **settings: Any) -> None:
+        rest, template = self.env.rest, f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"
+        rest.wait(rest.post(self.env.path("lxc"), vmid=vmid, ostemplate=template, ostype="unmanaged", unprivileged=1, **settings))
+        self.addCleanup(self.destroy, "lxc", vmid)
 
     def destroy(self, kind: str, vmid: int) -> None:
         rest = self.env.rest

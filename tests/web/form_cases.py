@@ -1,6 +1,5 @@
 """Designed forms, and the hardware page. Guest ids 7400 to 7449."""
 from selenium.webdriver.common.keys import Keys
-from support.deploy import guests
 from support.forms import FormCase
 
 PASSWORD = "a password of tests"
@@ -182,11 +181,8 @@ class Hardware(FormCase):
         page.find("[name=iso]")
 
     def test_a_container_gets_a_mount_point_and_a_larger_root(self) -> None:
-        rest, page = self.env.rest, self.page
-        rest.wait(rest.post(self.env.path("lxc"), vmid=7415, ostemplate=f"local:vztmpl/{guests.TEMPLATE.rsplit('/')[-1]}",
-                            rootfs="local:0.0625", ostype="unmanaged", unprivileged=1,
-                            net0="name=eth0,bridge=vmbr0,ip=192.0.2.5/24,gw=192.0.2.1"))
-        self.addCleanup(self.destroy, "lxc", 7415)
+        page = self.page
+        self.make_container(7415, rootfs="local:0.0625", net0="name=eth0,bridge=vmbr0,ip=192.0.2.5/24,gw=192.0.2.1")
         page.open("/guest/7415/hardware?edit=rootfs")
         page.fill("[name=disk-size]", "0.125")
         self.submit()

@@ -79,6 +79,24 @@ class Timeline(BackupCase):
         self.addCleanup(self.destroy, "qemu", 7452)
         self.assertRegex(self.config(7452)["net0"], "^virtio=(?!BC:24:11:00:74:51)")
 
+    def test_the_files_of_a_container_open_at_its_root_and_fill_the_width(self) -> None:
+        rest, page = self.env.rest, self.page
+        rest.wait(rest.post(self.env.path("backup-stores"), store="vault", storage="vault",
+                            path=pathlib.Path(self.env.node.state_dir, "stores", "vault")))
+        self.addCleanup(rest.delete, self.env.path("backup-stores", "vault"))
+        self.addCleanup(rest.delete, "/storage/vault")
+        self.make_container(7453, rootfs="local:0")
+        rest.wait(rest.post(self.env.path("vzdump"), vmid=7453, storage="vault"))
+        page.open("/guest/7453/snapshots")
+        page.press("Restore", ".timeline")
+        page.click("summary", "Advanced")
+        page.find("[name=unprivileged]:checked")
+        page.click(".timeline [aria-label^='Actions for']")
+        page.press("Restore single files")
+        page.find(".files .link", "etc")
+        self.assertGreater(page.find(".files").size["width"], 1000)
+        page.inspect("backup-files-root")
+
 
 class Attention(BackupCase):
     def test_the_cure_gives_a_guest_its_backup_job(self) -> None:

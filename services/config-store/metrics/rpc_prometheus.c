@@ -133,7 +133,7 @@ void config_metrics_handle_prometheus(struct atl_request *request, const Protobu
     struct atl_subject subject;
     if (!config_get_subject(metrics->config, request, &subject))
         return;
-    struct config_scrape_op *op = atl_arena_array(atl_request_arena(request), struct config_scrape_op, 1);
+    struct config_scrape_op *op = atl_arena_new(atl_request_arena(request), struct config_scrape_op);
     op->next = metrics->scrapes;
     op->metrics = metrics;
     op->request = request;

@@ -108,6 +108,14 @@ const SOURCES = new Map<string, Source>([
     ['bridge', bridgeNames],
     ['import-from', ofNode(async (node) => (await volumeIds(node, 'import')).map(volumeChoice))],
     ['pve-calendar-event', () => SCHEDULES.map((value) => ({ value, label: t.known(value), detail: value }))],
+    ['pve-ipv4-config', () => [{ value: 'dhcp', label: 'DHCP' }]],
+    [
+        'pve-ipv6-config',
+        () => [
+            { value: 'auto', label: 'SLAAC' },
+            { value: 'dhcp', label: 'DHCP' },
+        ],
+    ],
     ['pve-ct-timezone', () => ['host', 'UTC', ...Intl.supportedValuesOf('timeZone')]],
     ['pve-hotplug-features', () => ['disk', 'network', 'usb', 'memory', 'cpu', 'cloudinit']],
     ['cpu.cputype', ofNode(cpuModels)],

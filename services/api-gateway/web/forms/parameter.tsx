@@ -58,6 +58,6 @@ function PropertyInputs(props: InputProps) {
 }
 
 export function Parameter(props: InputProps) {
-    const inputs = props.field.parts && !props.choices ? <PropertyInputs {...props} /> : <Input {...props} />;
-    return props.name === 'prune-backups' ? <Retention {...props}>{inputs}</Retention> : inputs;
+    if (props.name === 'prune-backups') return <Retention {...props} />;
+    return props.field.parts && !props.choices ? <PropertyInputs {...props} /> : <Input {...props} />;
 }

@@ -1,8 +1,9 @@
-// Offers the usual retentions of backups as one choice. The children are the inputs for any other.
-import type { ComponentChildren } from 'preact';
+// Offers the usual retentions of backups as one choice. Any other gets a number for each period.
 import { useState } from 'preact/hooks';
+import { formatProperty, parseProperty } from '../core/property';
 import { t } from '../words/forms';
 import { Input, type InputProps } from './input';
+import { labelOf } from './schema';
 
 const CUSTOM = 'custom';
 const USUAL = [
@@ -12,7 +13,29 @@ const USUAL = [
     ['keep-daily=7,keep-monthly=6,keep-weekly=4', 'keepHalfYear'],
 ] as const;
 
-export function Retention({ children, ...props }: InputProps & { children: ComponentChildren }) {
+const PERIODS = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'].map((period) => `keep-${period}`);
+
+function Periods({ name, value, onChange }: InputProps) {
+    const counts = parseProperty(value, {});
+    return (
+        <div class="input-wide input-pairs">
+            {PERIODS.map((period) => (
+                <Input
+                    key={period}
+                    name={`${name}.${period}`}
+                    label={labelOf(period)}
+                    field={{ type: 'integer', default: 0 }}
+                    value={counts[period] ?? ''}
+                    onChange={(count) =>
+                        onChange(formatProperty({ ...counts, 'keep-all': '', [period]: count }, {}))
+                    }
+                />
+            ))}
+        </div>
+    );
+}
+
+export function Retention(props: InputProps) {
     const [wantsCustom, setWantsCustom] = useState(false);
     const sorted = props.value.split(',').sort().join(',');
     const isCustom = wantsCustom || (sorted !== '' && !USUAL.some(([value]) => value === sorted));
@@ -27,13 +50,12 @@ export function Retention({ children, ...props }: InputProps & { children: Compo
                 {...props}
                 name="retention"
                 field={{ type: 'string' }}
-                error={isCustom ? undefined : props.error}
                 value={isCustom ? CUSTOM : sorted}
                 choices={[...choices, { value: CUSTOM, label: t('custom') }]}
                 effective={props.effective ?? t('keepAll')}
                 onChange={change}
             />
-            {isCustom && children}
+            {isCustom && <Periods {...props} />}
         </>
     );
 }

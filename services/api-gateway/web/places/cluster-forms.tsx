@@ -81,6 +81,7 @@ function memberForms(node: string): Record<string, ClusterForm> {
             title: t('leave'),
             verb: t('leave'),
             method: 'POST /cluster/config/leave',
+            destroys: true,
             warning: t('leaveText', { node }),
             question: () => ({
                 title: `${t('leave')} · ${node}`,

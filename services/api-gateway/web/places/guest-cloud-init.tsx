@@ -20,6 +20,7 @@ import {
     useGuestConfig,
     type GuestConfig,
 } from './guest-config';
+import { deviceInputs } from './guest-edit-forms';
 import type { GuestProps } from './guest-tabs';
 
 function CloudInit({ guest, config }: GuestProps & { config: GuestConfig }) {
@@ -62,6 +63,7 @@ function CloudInit({ guest, config }: GuestProps & { config: GuestConfig }) {
             config={config}
             names={names}
             first={['ciuser', 'cipassword', 'sshkeys', ...addresses, 'nameserver', 'searchdomain']}
+            form={(name) => deviceInputs(guest, name, config.values)}
             panel={panel}
         >
             {!hasDrive && <Note text={t('noCloudInit')} cure={addDrive} />}

@@ -22,6 +22,7 @@ export const MEMORY = ['memory', 'balloon', 'swap'];
 const FIRST_PARTS: Record<string, string[]> = {
     dev: ['path', 'deny-write'],
     hostpci: ['host', 'mapping', 'pcie', 'x-vga'],
+    ipconfig: ['ip', 'gw', 'ip6', 'gw6'],
     machine: ['type'],
     net: ['name', 'bridge', 'model', 'ip', 'gw', 'ip6', 'gw6', 'macaddr', 'link_down'],
     usb: ['host', 'mapping', 'usb3'],
@@ -136,7 +137,11 @@ export function deviceInputs(guest: Guest, name: string, config: Values): Design
         };
         return Object.entries(parts).flatMap(([part, isAbsent]) => (isAbsent ? key(part) : []));
     };
-    const effective = { 'machine.type': describeMachine('') };
+    const effective = {
+        'machine.type': describeMachine(''),
+        [key('ip')]: t('noAddress'),
+        [key('ip6')]: t('noAddress'),
+    };
     return { only: [name], spread: [name], first: first.map(key), absent, effective };
 }
 

@@ -18,6 +18,7 @@ import { Card, Facts, Loaded, Meter, Tags } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatBytes, formatPercent } from '../words/format';
 import { t } from '../words/guest';
+import { t as ha } from '../words/ha';
 import { t as hardware } from '../words/hardware';
 import { configForm, useGuestConfig, type GuestConfig } from './guest-config';
 import { describeDevice, describeProcessor, partsIn, titleOf } from './guest-describe';
@@ -61,7 +62,7 @@ function Status({ guest, values }: GuestProps & { values: Values }) {
             runs &&
                 (knowsAddresses ? <Addresses guest={guest} /> : <span class="muted">{t('noAgent')}</span>),
         ],
-        [labelOf('ha'), guest.hastate],
+        [labelOf('ha'), ha.known(guest.hastate ?? '')],
         [labelOf('pool'), guest.pool],
         [labelOf('onboot'), common(isOn(values.onboot) ? 'yes' : 'no')],
     ];

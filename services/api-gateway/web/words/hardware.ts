@@ -73,6 +73,7 @@ export const t = words(
         samePlaceAndFormat: 'Choose another storage or another format.',
         bootsNothing: 'The boot order has no device.',
         setBootOrder: 'Set the boot order',
+        noAddress: 'No address',
     },
     {
         processor: '프로세서',
@@ -145,5 +146,6 @@ export const t = words(
         samePlaceAndFormat: '다른 스토리지나 다른 형식을 선택하십시오.',
         bootsNothing: '부팅 순서에 장치가 없습니다.',
         setBootOrder: '부팅 순서 설정',
+        noAddress: '주소 없음',
     },
 );

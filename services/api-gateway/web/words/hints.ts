@@ -4,6 +4,7 @@ export const hints: Record<string, string[]> = {
         'Changing it can keep an installed system from booting.',
         '변경하면 설치된 시스템이 부팅되지 않을 수 있습니다.',
     ],
+    bridge: [],
     comment: [],
     crs: [],
     description: [],
@@ -11,6 +12,7 @@ export const hints: Record<string, string[]> = {
         'Gives space that the guest frees back to the storage.',
         '게스트가 비운 공간을 스토리지에 돌려줍니다.',
     ],
+    ipconfig: [],
     'moves-per-hour': [],
     'snapshot-schedule': [],
     startup: [
