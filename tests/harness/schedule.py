@@ -46,6 +46,7 @@ LONG = {
     "api.manual_browser": LongTest(40, ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c")),
     "clients.clients": LongTest(80, (GATEWAY + "http/", "proto/")),
     "clients.day": LongTest(300, ("tests/clients/", "proto/")),
+    "web.first_day": LongTest(150, (GATEWAY + "web/",)),
     "web.web": LongTest(300, (GATEWAY + "web/", "tests/web/")),
     "component.backup_jobs": LongTest(150, (BACKUP + "jobs/", BACKUP + "core/jobs/")),
     "component.backup_storages": LongTest(20, (STORAGE + "backup/",)),

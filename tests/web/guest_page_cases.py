@@ -39,22 +39,23 @@ class GuestCase(BrowserCase):
 
 
 class Create(GuestCase):
-    def open_form(self, kind: str) -> None:
+    def open_form(self, kind: str, tile: str) -> None:
         self.page.go(f"/create/{kind}")
-        self.page.find("pre", "bridge=vmbr0")
+        self.page.click(".tile", tile)
+        self.page.find("pre", "--bridge vmbr0")
         self.page.find("pre", "--vmid")
+        self.page.click("summary", "Advanced")
 
     def test_a_new_vm_starts_and_takes_a_pending_change(self) -> None:
         page = self.page
-        self.open_form("vm")
+        self.open_form("vm", "Other system")
         for name, text in (("name", "from-the-page"), ("vmid", "600"), ("memory", "64"), ("cores", "1"), ("disk-size", "1")):
             page.fill(f"[name={name}]", text)
-        page.inspect("create-vm")
-        page.press("Create", "form")
-        page.find("h1", "from-the-page")
-        page.press("Start", ".head")
-        page.find(".head", "running")
-        page.find("#content td a[href*=qmstart]")
+        page.inspect("create-installer")
+        page.press("Create and start", "form")
+        page.find(".launch", "from-the-page is ready")
+        page.press("Summary", ".tabs")
+        page.find("#content td a[href*=qmcreate]")
         self.assertEqual(self.env.rest.get(self.env.path("qemu", 600, "status", "current"))["status"], "running")
         self.assertRegex(self.config(600)["scsi0"], "^local:600/.*size=1G")
         page.inspect("guest-summary")
@@ -79,10 +80,10 @@ class Create(GuestCase):
 
     def test_wrong_input_is_shown_at_its_field_and_survives_a_reload(self) -> None:
         page = self.page
-        self.open_form("vm")
+        self.open_form("vm", os.path.basename(guests.DISK))
         for name, text in (("name", "not a name"), ("vmid", "601"), ("cores", "many"), ("cipassword", "very-secret")):
             page.fill(f"[name={name}]", text)
-        page.press("Create", "form")
+        page.press("Create and start", "form")
         page.find("[name=name][aria-invalid=true]")
         page.find("[name=cores][aria-invalid=true]")
         page.find("[aria-invalid=true]:focus")
@@ -91,32 +92,31 @@ class Create(GuestCase):
         page.gone("[name=cores][aria-invalid=true]")
         self.assertIn("--cipassword ••••••", page.text("pre"))
         self.assertNotIn("very-secret", page.text() + page.run("return JSON.stringify([sessionStorage, localStorage])"))
-        page.open("/create/vm")
+        page.driver.refresh()
         self.assertEqual([page.find(f"[name={name}]").get_attribute("value") for name in ("name", "cores", "cipassword")],
                          ["not a name", "3", ""])
         self.assertNotIn(601, self.vmids())
 
     def test_the_shown_command_does_the_same(self) -> None:
-        self.open_form("vm")
+        self.open_form("vm", os.path.basename(guests.DISK))
         for name, text in (("vmid", "602"), ("tags", "a;b"), ("disk-size", "1"), ("ciuser", "me")):
             self.page.fill(f"[name={name}]", text)
-        self.page.find("pre", "--ciuser me")
+        self.page.click("[name=start]")
+        self.page.find("pre", "--start 0")
         self.env.atoll(*shlex.split(self.page.text("pre").replace("\\\n", ""))[1:])
         config = self.config(602)
         self.assertEqual((config["tags"], config["ciuser"], config["ipconfig0"]), ("a;b", "me", "ip=dhcp"))
-        self.assertIn("cloudinit", config["ide0"])
+        self.assertIn("cloudinit", config["scsi1"])
 
     def test_a_new_container(self) -> None:
         page = self.page
-        self.open_form("ct")
-        page.choose("[name=ostemplate]", f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}")
-        for name, text in (("hostname", "paged"), ("vmid", "603"), ("disk-size", "0")):
+        self.open_form("ct", os.path.basename(guests.TEMPLATE))
+        for name, text in (("hostname", "paged"), ("vmid", "603"), ("disk-size", "1")):
             page.fill(f"[name={name}]", text)
-        page.inspect("create-ct")
-        page.click("summary", "Advanced")
+        page.click("[name=start]")
         page.choose("[name=ostype]", "unmanaged")
-        page.press("Create", "form")
-        page.find("h1", "paged")
+        page.press("Create and start", "form")
+        page.find(".launch", "paged is ready")
         self.assertIn("ip=dhcp", self.config(603, "lxc")["net0"])
         page.press("Resources", ".tabs")
         page.find("[data-name=rootfs]", "local")
