@@ -14,6 +14,7 @@ import { Empty, Head, Tabs, Tags } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatDuration } from '../words/format';
 import { t } from '../words/guest';
+import { GuestLaunch } from './guest-launch';
 import { guestPanels } from './guest-panels';
 import { guestTabs, tabLinks, type GuestProps } from './guest-tabs';
 import type { PlaceProps } from './places';
@@ -131,6 +132,7 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
         <>
             <GuestHead guest={guest} />
             <Tabs label={guest.name} tabs={tabs} />
+            <GuestLaunch guest={guest} />
             <Split panel={Panel && <Panel key={guest.id} guest={guest} />}>
                 {View ? <View key={guest.id} guest={guest} /> : <Empty title={common('notFound')} />}
             </Split>
