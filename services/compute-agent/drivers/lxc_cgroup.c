@@ -136,7 +136,9 @@ static void read_usage_v1(const struct compute_ct_host *host, uint32_t vmid, str
     read_statistics(compute_ct_cgroup_path(host, vmid, controller, file, arena), arena)
     uint64_t usage = number_or_zero(FILE_TEXT("memory", "memory.usage_in_bytes"));
     uint64_t both = number_or_zero(FILE_TEXT("memory", "memory.memsw.usage_in_bytes"));
-    uint64_t cache = compute_ct_keyed(FILE_TEXT("memory", "memory.stat"), "total_inactive_file");
+    const char *stat = FILE_TEXT("memory", "memory.stat");
+    uint64_t cache =
+        compute_ct_keyed(stat, "total_inactive_file") + compute_ct_keyed(stat, "total_active_file");
     use->memory_bytes = subtract_or_zero(usage, cache);
     use->swap_bytes = subtract_or_zero(both, usage);
     use->cpu_ns = number_or_zero(FILE_TEXT("cpuacct", "cpuacct.usage"));
@@ -148,8 +150,9 @@ static void read_usage_v2(const struct compute_ct_host *host, uint32_t vmid, str
                           struct compute_ct_usage *use)
 {
     uint64_t usage = number_or_zero(FILE_TEXT("", "memory.current"));
-    use->memory_bytes =
-        subtract_or_zero(usage, compute_ct_keyed(FILE_TEXT("", "memory.stat"), "inactive_file"));
+    const char *stat = FILE_TEXT("", "memory.stat");
+    uint64_t cache = compute_ct_keyed(stat, "inactive_file") + compute_ct_keyed(stat, "active_file");
+    use->memory_bytes = subtract_or_zero(usage, cache);
     use->swap_bytes = number_or_zero(FILE_TEXT("", "memory.swap.current"));
     use->cpu_ns = compute_ct_keyed(FILE_TEXT("", "cpu.stat"), "usage_usec") * 1000;
     compute_ct_io(FILE_TEXT("", "io.stat"), 2, &use->read_bytes, &use->written_bytes);
