@@ -8,6 +8,7 @@ import ssl
 import struct
 import subprocess
 import termios
+import time
 import unittest
 import urllib.parse
 import urllib.request
@@ -200,17 +201,30 @@ class Consoles(unittest.TestCase):
 
     def test_the_default_terminal_of_a_container_is_its_first_free_tty(self) -> None:
         self.env.make_ct(104)
-        with self.command("ct", "enter", "104") as shell:
+        with self.command("ct", "console", "104") as first:
+            def runs_on(command: Command, name: str) -> bool:
+                command.type("echo on-$(tty)\r")
+                return any(command.has_shown(name) for _ in range(5))
+            wait_for("a shell on tty1", 60, lambda: runs_on(first, "tty1\r"))
+            with self.command("ct", "console", "104") as second:
+                wait_for("a shell on tty2", 60, lambda: runs_on(second, "tty2\r"))
+
+    def test_the_included_template_asks_for_its_root_password(self) -> None:
+        self.env.make_ct(112, password="a long password")
+        with Terminal(self.rest, self.env.path("lxc", 112)) as terminal:
+            for prompt, answer in (("login: ", "root"), ("Password: ", "a long password"), ("# ", "echo is$((6 * 7))")):
+                terminal.expect(prompt)
+                terminal.type(answer + "\r")
+            terminal.expect("is42")
+
+    def test_files_that_a_container_has_read_do_not_count_as_its_memory(self) -> None:
+        self.env.make_ct(113, cmode="shell", memory=256)
+        with Terminal(self.rest, self.env.path("lxc", 113)) as shell:
             shell.expect("# ")
-            shell.type("for n in 1 2; do setsid getty -n -l /bin/sh 38400 tty$n & done; echo go$((1 + 1)); cat\r")
-            shell.expect("go2")
-            with self.command("ct", "console", "104") as first:
-                def runs_on(command: Command, name: str) -> bool:
-                    command.type("echo on-$(tty)\r")
-                    return any(command.has_shown(name) for _ in range(5))
-                wait_for("a shell on tty1", 60, lambda: runs_on(first, "tty1\r"))
-                with self.command("ct", "console", "104") as second:
-                    wait_for("a shell on tty2", 60, lambda: runs_on(second, "tty2\r"))
+            shell.type("dd if=/dev/zero of=/big bs=1M count=64 conv=fsync; cat /big /big /big | wc -c\r")
+            shell.expect(str(3 * 64 << 20))
+        time.sleep(2)  # the agent keeps a sample that long
+        self.assertLess(self.rest.get(self.env.path("lxc", 113, "status", "current"))["mem"], 16 << 20)
 
     def test_vnc_shows_the_terminal_of_a_container_and_of_the_node(self) -> None:
         session = self.rest.post(self.ct + "/vncproxy", width=640, height=320)

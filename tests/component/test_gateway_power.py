@@ -12,7 +12,7 @@ from support.paths import BUILD, binary
 PROBE = binary("atl_bus_probe")
 AS_GATEWAY = ["setpriv", "--reuid=atoll-gateway", "--regid=atoll-gateway", "--init-groups", "--no-new-privs",
               "--inh-caps=-all", "--bounding-set=-all"]
-BEFORE_LOGIN = ("/access/domains", "/access/ticket")  # clients call these before they log in
+BEFORE_LOGIN = ("/access/domains", "/access/ticket", "/cluster/login-options")  # clients call these before they log in
 BUS_ONLY = {"atoll.store.v1.Store.Get": "path=user.cfg", "atoll.store.v1.Store.List": "", "atoll.store.v1.Store.Txn": "",
             "atoll.store.v1.Store.NextId": "", "atoll.store.v1.Directory.Look": "",
             "atoll.store.v1.Identity.LocalAssertion": "",
