@@ -13,7 +13,7 @@ class Consoles(BrowserCase):
 
     def enter_frame(self, name: str) -> None:
         """Waits for the session, and runs axe-core on both documents."""
-        frame = self.page.find("iframe")
+        frame = self.page.find("iframe.shown")
         self.page.driver.switch_to.frame(frame)
         self.page.find("[role=status]", "Connected")
         self.page.axe()
@@ -53,8 +53,7 @@ class Consoles(BrowserCase):
         self.page.keys("echo sum$((6 * 7))", Keys.ENTER)
         self.page.find(".xterm-rows", "sum42")
         self.env.wait_restarted(self.env.kill("api-gateway"), 60)
-        self.page.gone(".xterm-rows", "sum42")
-        self.page.find(".xterm-rows", "#")
+        self.page.wait("a new prompt", lambda: self.page.text(".xterm-rows").partition("sum42")[2].count("#") > 1)
         self.page.find("[role=status]", "Connected")
 
     def test_the_shell_of_a_node_asks_for_a_login(self) -> None:

@@ -176,6 +176,7 @@ class Frame(BrowserCase):
         page.find(".task-log", "TASK ERROR")
         page.inspect("task")
         page.press("Run again")
+        page.press("Shut down", "dialog")
         rest, tasks = self.env.rest, self.env.path("tasks")
         again = page.wait("a second shutdown", lambda: [row["upid"] for row in rest.get(tasks, vmid=700, source="active")
                                                         if row["type"] == "qmshutdown" and row["upid"] != upid])[0]

@@ -1,5 +1,6 @@
 // The entry point of index.html.
 import './ui/style.css';
+import './ui/marks.css';
 import { render } from 'preact';
 import { startRouter } from './app/router';
 import { keepSession } from './app/session';

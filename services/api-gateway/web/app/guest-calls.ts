@@ -1,28 +1,30 @@
 // Runs an action for one guest or many, and reports the result.
 import { signal } from '@preact/signals';
-import { runEach } from '../core/bulk';
+import { runEach, type Failed } from '../core/bulk';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
-import { parseUpid, placeOfTask } from '../core/task';
+import { outcomeOf, parseUpid, placeOfTask } from '../core/task';
 import { notify } from '../ui/notices';
-import { t as common } from '../words/common';
 import { t } from '../words/guest-actions';
+import { beginActivity } from './activities';
 import { describeError, request } from './api';
 import { connection, refresh } from './live';
 import { store } from './resources';
-import { waitForTask } from './tasks';
+import { notifyDone, waitForTask } from './tasks';
 
 const CALLS_AT_ONCE = 4;
 
 /** The running action, by the id of the guest. Only the server changes a guest's state. */
 export const busyGuests = signal<ReadonlyMap<string, string>>(new Map());
 
-function markBusy(guests: Guest[], label?: string): void {
+export function markBusy(guests: Guest[], label: string): void {
+    busyGuests.value = new Map([...busyGuests.peek(), ...guests.map(({ id }) => [id, label] as const)]);
+}
+
+/** Keeps the mark of another action that has begun since. */
+export function markIdle(guests: Guest[], label: string): void {
     const next = new Map(busyGuests.peek());
-    for (const { id } of guests) {
-        if (label) next.set(id, label);
-        else next.delete(id);
-    }
+    for (const { id } of guests) if (next.get(id) === label) next.delete(id);
     busyGuests.value = next;
 }
 
@@ -38,9 +40,60 @@ export function nameGuests(guests: Guest[]): string {
         : t('count', { count: guests.length });
 }
 
+/** The time of the user's last "Stop now", by the id of the guest. */
+const stoppedAtMs = new Map<string, number>();
+
+/** An earlier action on these guests may now fail. The user has asked for that, so it is not reported. */
+export function noteOverruled(guests: Guest[]): void {
+    for (const { id } of guests) stoppedAtMs.set(id, Date.now());
+}
+
+export interface Run {
+    label: string;
+    guests: Guest[];
+    beganMs: number;
+    failures: Failed<Guest>[];
+    /** The guests whose turn did not come, because the user cancelled. */
+    skipped: Guest[];
+    warned?: boolean;
+    link?: string;
+}
+
+export function beginRun(label: string, guests: Guest[]): Run {
+    markBusy(guests, label);
+    return { label, guests, beganMs: Date.now(), failures: [], skipped: [] };
+}
+
+/** One notice reports the successes, and another the failures. Resolves to the guests that succeeded. */
+export async function endRun(
+    run: Run,
+    again: (guests: Guest[]) => unknown,
+    undo?: (done: Guest[]) => void,
+): Promise<Guest[]> {
+    const { label, guests, skipped, link, warned } = run;
+    if (connection.peek() !== 'live' || guests.length === 1) await refresh();
+    markIdle(guests, label);
+    const undone = new Set([...run.failures.map(({ item }) => item), ...skipped]);
+    const done = guests.filter((guest) => !undone.has(guest));
+    const failures = run.failures.filter(({ item }) => (stoppedAtMs.get(item.id) ?? 0) <= run.beganMs);
+    if (done.length)
+        notifyDone(`${label} · ${nameGuests(done)}`, { link, warned, undo: undo && (() => undo(done)) });
+    if (skipped.length)
+        notify(t('cancelled', { label, guests: nameGuests(skipped) }), { link, retry: () => again(skipped) });
+    if (failures.length) {
+        notify(t('failed', { label, count: failures.length, total: guests.length }), {
+            failed: true,
+            link,
+            details: failures.map(({ item, error }) => `${nameGuests([item])}: ${describeError(error)}`),
+            retry: () => again(failures.map(({ item }) => item)),
+        });
+    }
+    return done;
+}
+
 /**
- * Calls `call` for each guest and waits for the tasks. One notice reports the successes and offers `undo`.
- * Another lists the failures and offers to retry them. Resolves to the guests that succeeded.
+ * Calls `call` for each guest and waits for the tasks. The foot shows the progress for several guests. The notices
+ * offer `undo`, and to retry the failures. Resolves to the guests that succeeded.
  */
 export async function runForGuests(
     label: string,
@@ -48,32 +101,23 @@ export async function runForGuests(
     call: (guest: Guest) => Promise<unknown>,
     undo?: (done: Guest[]) => void,
 ): Promise<Guest[]> {
-    let link: string | undefined;
-    markBusy(guests, label);
-    const failures = await runEach(guests, CALLS_AT_ONCE, async (guest) => {
+    const run = beginRun(label, guests);
+    const total = guests.length;
+    let count = 0;
+    let cancelled = false;
+    const activity = total > 1 ? beginActivity(label, () => (cancelled = true)) : undefined;
+    activity?.report(0, t('progress', { count, total }));
+    run.failures = await runEach(guests, CALLS_AT_ONCE, async (guest) => {
+        if (cancelled) return run.skipped.push(guest);
         try {
             const answer = await call((store.peek(guest.id) as Guest | undefined) ?? guest); // it may have moved
-            if (guests.length === 1 && parseUpid(answer)) link = placeOfTask(answer as string);
-            await waitForTask(answer);
+            if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string);
+            if (outcomeOf(await waitForTask(answer)) === 'warning') run.warned = true;
         } finally {
-            if (guests.length > 1) markBusy([guest]);
+            if (total > 1) markIdle([guest], label);
+            activity?.report(++count / total, t('progress', { count, total }));
         }
     });
-    if (connection.peek() !== 'live' || guests.length === 1) await refresh();
-    if (guests.length === 1) markBusy(guests);
-    const failed = failures.map((failure) => failure.item);
-    const done = guests.filter((guest) => !failed.includes(guest));
-    if (done.length) {
-        const text = common('taskDone', { label: `${label} · ${nameGuests(done)}` });
-        notify(text, { link, undo: undo && (() => undo(done)) });
-    }
-    if (failed.length) {
-        notify(t('failed', { label, count: failed.length, total: guests.length }), {
-            failed: true,
-            link,
-            details: failures.map(({ item, error }) => `${nameGuests([item])}: ${describeError(error)}`),
-            retry: () => void runForGuests(label, failed, call, undo),
-        });
-    }
-    return done;
+    activity?.end();
+    return endRun(run, (rest) => runForGuests(label, rest, call, undo), undo);
 }

@@ -1,13 +1,15 @@
 // Keeps resources and tasks current: by server-sent events, or by polling where there are none.
 import { signal } from '@preact/signals';
 import type { ResourceRow } from '../core/resource';
-import { parseUpid, type Task } from '../core/task';
+import { outcomeOf, parseUpid, type Task } from '../core/task';
+import { readClusterOptions } from './cluster-options';
 import { loadPermissions, permissions } from './rights';
 import { readResources, store } from './resources';
 import { noteTasks, readTasks } from './tasks';
 
 const POLL_MS = 5_000;
 const LARGE_POLL_MS = 30_000;
+const CHANGE_DELAY_MS = 250;
 const LARGE_CLUSTER = 1000;
 /** Browsers allow six connections to a host over HTTP/1.1, so a hidden page gives its stream up. */
 const HIDDEN_LIMIT_MS = 60_000;
@@ -16,6 +18,10 @@ export const connection = signal<'connecting' | 'live' | 'polling' | 'lost'>('co
 /** The time at which the data was last known to be current. */
 export const currentAtMs = signal(0);
 
+/** Counts the events after which the shown place should read its data again. */
+export const serverChanges = signal(0);
+
+let changeTimer = 0;
 let stream: EventSource | undefined;
 let refreshing: Promise<void> | undefined;
 let queued: Promise<void> | undefined;
@@ -55,14 +61,37 @@ function onResources(event: MessageEvent<string>): void {
     if (!store.apply(rows) && !overtaken) void refresh();
 }
 
+/** The page of a guest ignores other guests, and other places ignore the files of guests. */
+function concernsPlace(vmid: number | string | undefined): boolean {
+    return !Number(vmid) || `${location.pathname}/`.startsWith(`/guest/${vmid}/`);
+}
+
+/** A burst of events causes one read. */
+function noteServerChange(): void {
+    changeTimer ||= setTimeout(() => {
+        changeTimer = 0;
+        serverChanges.value++;
+    }, CHANGE_DELAY_MS);
+}
+
+function onFiles(event: MessageEvent<string>): void {
+    const files = JSON.parse(event.data) as { id: string; vmid?: number }[];
+    if (files.some(({ id }) => id === 'datacenter.cfg')) void readClusterOptions();
+    if (files.some(({ vmid }) => concernsPlace(vmid))) noteServerChange();
+}
+
 function onTasks(event: MessageEvent<string>): void {
     const reports = [JSON.parse(event.data) as Task | Task[]].flat();
     noteTasks(reports.map((report) => ({ ...parseUpid(report.upid), ...report })));
+    if (reports.some(({ id, status }) => outcomeOf(status) !== 'running' && concernsPlace(id)))
+        noteServerChange();
 }
 
 /** Events were lost, or the user's permissions have changed. */
 function onReset(): void {
     loadPermissions().catch(() => {}); // the old ones stay, and the server checks each request anyway
+    void readClusterOptions();
+    noteServerChange();
     void refresh();
 }
 
@@ -75,6 +104,8 @@ function openStream(): void {
     stream = new EventSource('/api2/json/cluster/events');
     stream.addEventListener('resource', onResources);
     stream.addEventListener('task', onTasks);
+    stream.addEventListener('config', onFiles);
+    stream.addEventListener('ha', () => location.pathname.startsWith('/ha') && noteServerChange());
     stream.addEventListener('reset', onReset);
     // Only a read that starts after the stream leaves no gap.
     stream.onopen = () => void refresh();
@@ -101,6 +132,7 @@ export function follow(): () => void {
         if (!refreshing && !(large && Date.now() - currentAtMs.peek() < LARGE_POLL_MS)) void refresh();
     };
     tick();
+    void readClusterOptions();
     const timer = setInterval(tick, POLL_MS);
     document.addEventListener('visibilitychange', tick);
     return () => {

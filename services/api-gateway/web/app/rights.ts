@@ -1,5 +1,5 @@
 // The privileges of the user.
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { allows, allowsAnywhere, type Permissions } from '../core/rights';
 import { t } from '../words/common';
 import { request } from './api';
@@ -17,6 +17,13 @@ export function may(path: string, privilege: string): boolean {
 /** Tells whether the user has, on any path, a privilege that begins with one of the prefixes. */
 export function mayAnywhere(...prefixes: string[]): boolean {
     return prefixes.some((prefix) => allowsAnywhere(permissions.value ?? {}, prefix));
+}
+
+const hasSystemRights = computed(() => mayAnywhere('Sys.'));
+
+/** False for a user who only owns guests. The page shows such a user no nodes. */
+export function seesNodes(): boolean {
+    return hasSystemRights.value;
 }
 
 /** Returns the reason for the "refusal" of a button or menu item, or undefined if the user has the privilege. */

@@ -9,8 +9,13 @@ function read<T>(key: string, fallback: T): T {
     }
 }
 
+export interface Stored<T> extends Signal<T> {
+    /** Replaces the fallback for a user who has not chosen. Undefined restores the first fallback. */
+    suggest: (value: T | undefined) => void;
+}
+
 /** Returns a signal that survives a reload and is the same in all tabs. */
-export function stored<T>(name: string, fallback: T): Signal<T> {
+export function stored<T>(name: string, fallback: T): Stored<T> {
     const key = `atoll.${name}`;
     const value = signal(read(key, fallback));
     let saved = value.peek();
@@ -20,7 +25,8 @@ export function stored<T>(name: string, fallback: T): Signal<T> {
     addEventListener('storage', (event) => {
         if (event.key === key) value.value = saved = read(key, fallback);
     });
-    return value;
+    const suggest = (next: T | undefined) => void (value.value = saved = read(key, next ?? fallback));
+    return Object.assign(value, { suggest });
 }
 
 function matches(condition: string): Signal<boolean> {
@@ -37,6 +43,7 @@ export const density = stored<'compact' | 'roomy'>('density', 'compact');
 export const idleMinutes = stored('idleMinutes', 0);
 
 export const phone = matches('(max-width: 760px)');
+export const narrow = matches('(max-width: 1430px)');
 export const systemIsDark = matches('(prefers-color-scheme: dark)');
 
 effect(() => {

@@ -1,7 +1,7 @@
 // The recent tasks of the cluster, and the way to start one.
 import { signal } from '@preact/signals';
 import { mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
-import { notify, notifyError } from '../ui/notices';
+import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../words/common';
 import { ApiError, request } from './api';
 import { refresh } from './live';
@@ -43,14 +43,28 @@ async function waitForExit(task: Task): Promise<string> {
     }
 }
 
-/** Waits for the task that an answer names, and throws if it fails. Any other answer counts as done. */
-export async function waitForTask(answer: unknown): Promise<void> {
-    const task = parseUpid(answer);
-    if (!task) return;
+/** Lists a task, and resolves to its exit status. */
+export async function followTask(task: Task): Promise<string> {
     noteTasks([task]);
     const status = await waitForExit(task);
     noteTasks([{ ...task, status }]);
+    return status;
+}
+
+/**
+ * Waits for the task that an answer names, and throws if it fails. Resolves to the exit status.
+ * Any other answer counts as "OK".
+ */
+export async function waitForTask(answer: unknown): Promise<string> {
+    const task = parseUpid(answer);
+    const status = task ? await followTask(task) : 'OK';
     if (outcomeOf(status) === 'failed') throw new Error(status);
+    return status;
+}
+
+/** Reports work that has ended well. A notice of warnings stays until the user closes it. */
+export function notifyDone(label: string, options: NoticeOptions): void {
+    notify(t(options.warned ? 'taskWarned' : 'taskDone', { label }), options);
 }
 
 /**
@@ -65,9 +79,9 @@ export async function runTask(label: string, call: Promise<unknown>, undo?: () =
         const task = parseUpid(answer);
         link = task ? placeOfTask(task.upid) : undefined;
         if (task) dismiss = notify(t('taskStarted', { label }), { link });
-        await waitForTask(answer);
+        const warned = outcomeOf(await waitForTask(answer)) === 'warning';
         await refresh();
-        notify(t('taskDone', { label }), { link, undo });
+        notifyDone(label, { link, undo, warned });
         return true;
     } catch (error) {
         notifyError(error, label, link);

@@ -1,35 +1,49 @@
 // The entry point of console.html, which the page shows in a frame or in a window.
 import '../ui/style.css';
+import '../ui/marks.css';
 import './console.css';
-import { signal } from '@preact/signals';
+import { computed } from '@preact/signals';
 import { render } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { request, session } from '../app/api';
+import { session } from '../app/api';
+import { guestMenu, powerActions } from '../app/guest-actions';
+import { nameGuests } from '../app/guest-calls';
+import { lacks } from '../app/rights';
 import { keepSession, watchInput } from '../app/session';
+import { cdDrives } from '../core/console';
+import type { Guest } from '../core/resource';
 import { Button } from '../ui/button';
 import { DialogHost } from '../ui/dialog';
+import { StateIcon } from '../ui/icon';
 import { Menu, MenuHost } from '../ui/menu';
 import { NoticeHost, notifyError } from '../ui/notices';
 import { t } from '../words/console';
-import { connect, disconnect, isVm, problem, state, target, targetPath, view, viewer } from './connection';
+import { changeCd } from './cd';
+import {
+    connect,
+    disconnect,
+    followState,
+    problem,
+    sessionTask,
+    showsScreen,
+    state,
+    view,
+    viewer,
+} from './connection';
+import { config, followGuest, guest, isFramed, isVm, readConfig, reportToPage, target } from './guest';
+import { Hint } from './hints';
 import { keyMenu, openSpice, openWindow, typeText } from './tools';
 
-const isFramed = parent !== window;
-/** Undefined until the configuration of a VM is read. */
-const views = signal<string[] | undefined>(isVm ? undefined : []);
-const hasSpice = signal(false);
+const POWER = powerActions.map(({ name }) => name);
 
-/** A user without VM.Audit gets the screen and the first serial port. */
-async function readViews(): Promise<void> {
-    const config = await request<Record<string, string>>(`GET ${targetPath()}/config`, {
-        current: true,
-    }).catch((): Record<string, string> => ({ serial0: 'socket' }));
-    const serials = ['serial0', 'serial1', 'serial2', 'serial3'].filter((name) => config[name] === 'socket');
-    const found = /\b(none|serial\d)\b/.test(config.vga ?? '') ? serials : ['screen', ...serials];
-    hasSpice.value = /\bqxl/.test(config.vga ?? '');
-    if (!found.includes(view.peek())) view.value = found[0] ?? 'screen';
-    views.value = found;
-}
+const views = computed(() => {
+    const settings = config.value;
+    if (!isVm || !settings) return [];
+    const serials = ['serial0', 'serial1', 'serial2', 'serial3'].filter(
+        (name) => settings[name] === 'socket',
+    );
+    return /\b(none|serial\d)\b/.test(settings.vga ?? '') ? serials : ['screen', ...serials];
+});
 
 function toggleFullScreen(): void {
     const change = document.fullscreenElement
@@ -38,33 +52,63 @@ function toggleFullScreen(): void {
     change.then(() => viewer.peek()?.focus(), notifyError);
 }
 
+function ViewChooser() {
+    if (views.value.length < 2) return null;
+    return (
+        <select
+            aria-label={t('view')}
+            value={view.value}
+            onChange={(event) => (view.value = event.currentTarget.value)}
+        >
+            {views.value.map((name) => (
+                <option key={name} value={name}>
+                    {name === 'screen' ? t(name) : t('serial', { number: name.slice(-1) })}
+                </option>
+            ))}
+        </select>
+    );
+}
+
+function GuestTools({ shown }: { shown: Guest }) {
+    return (
+        <>
+            <Menu label={t('power')} icon="power" kind="plain" text items={() => guestMenu([shown], POWER)} />
+            {cdDrives(config.value ?? {}).length > 0 && (
+                <Button
+                    icon="disc"
+                    label={t('changeCd')}
+                    refusal={lacks(`/vms/${shown.vmid}`, 'VM.Config.CDROM')}
+                    onClick={changeCd}
+                >
+                    <span class="label">{t('changeCd')}</span>
+                </Button>
+            )}
+        </>
+    );
+}
+
 function Tools({ reconnect }: { reconnect: () => void }) {
     const isConnected = state.value === 'connected';
     const isOver = state.value === 'ended' || state.value === 'inOwnWindow';
     return (
         <header class="console-tools">
-            {(views.value?.length ?? 0) > 1 && (
-                <select
-                    aria-label={t('view')}
-                    value={view.value}
-                    onChange={(event) => (view.value = event.currentTarget.value)}
-                >
-                    {views.value?.map((name) => (
-                        <option key={name} value={name}>
-                            {t.known(name)}
-                        </option>
-                    ))}
-                </select>
-            )}
+            <h1 class={`name ${isFramed ? 'framed' : ''}`}>
+                {guest.value && <StateIcon resource={guest.value} />}
+                <span class="ellipsis">
+                    {guest.value ? nameGuests([guest.value]) : target.vmid || target.node}
+                </span>
+            </h1>
+            {guest.value && <GuestTools shown={guest.value} />}
+            <ViewChooser />
             {isConnected && viewer.value?.press && (
                 <Menu label={t('keys')} icon="keyboard" kind="plain" text items={keyMenu} />
             )}
             {isConnected && (
-                <Button icon="edit" onClick={typeText}>
-                    {t('typeText')}
+                <Button icon="edit" label={t('typeText')} onClick={typeText}>
+                    <span class="label">{t('typeText')}</span>
                 </Button>
             )}
-            {hasSpice.value && <Button onClick={openSpice}>SPICE</Button>}
+            {/\bqxl/.test(config.value?.vga ?? '') && <Button onClick={openSpice}>SPICE</Button>}
             {isOver && (
                 <Button icon="restart" kind="main" onClick={reconnect}>
                     {t('reconnect')}
@@ -79,22 +123,47 @@ function Tools({ reconnect }: { reconnect: () => void }) {
     );
 }
 
+/** Tells the page about the session, and passes the focus of the frame on to the viewer. */
+function usePage(): void {
+    const report = {
+        connected: state.value === 'connected',
+        terminal: !showsScreen(),
+        hasOutput: Boolean(viewer.value && sessionTask.value),
+    };
+    useEffect(() => reportToPage(report), Object.values(report));
+    useEffect(() => {
+        const onFocus = () => document.activeElement === document.body && viewer.peek()?.focus();
+        addEventListener('focus', onFocus);
+        return () => removeEventListener('focus', onFocus);
+    }, []);
+}
+
 function Console() {
     const element = useRef<HTMLDivElement>(null);
-    const title = target.vmid ? t('guestTitle', target) : t('nodeTitle', target);
+    const title = target.vmid
+        ? t('guestTitle', { name: guest.value?.name ?? target.vmid })
+        : t('nodeTitle', target);
     const user = session.value?.username;
+    const isReady = Boolean(user && (!target.vmid || config.value));
+    const { status, node } = guest.value ?? {};
     useEffect(() => void (document.title = title), [title]);
+    useEffect(() => (user && target.vmid ? followGuest() : undefined), [user]);
+    useEffect(() => void (user && target.vmid && readConfig()), [user, status]);
     useEffect(() => {
-        if (user && !views.value) void readViews();
-        else if (user) connect(element.current!);
+        if (views.value.length && !views.value.includes(view.value)) view.value = views.value[0];
+        else if (isReady) connect(element.current!);
         return disconnect;
-    }, [user, views.value, view.value]);
+    }, [user, isReady, view.value, views.value.includes(view.value)]);
+    useEffect(() => void (isReady && followState(element.current!)), [status, node]);
+    usePage();
     return (
         <>
             <Tools reconnect={() => connect(element.current!)} />
-            <main class="console-main">
-                <h1>{title}</h1>
-                <div class="console-viewer" ref={element} />
+            <main class="console-main" aria-label={title}>
+                <Hint />
+                <div class="console-area">
+                    <div class={`console-viewer ${state.value}`} ref={element} />
+                </div>
             </main>
             <NoticeHost />
             <MenuHost />

@@ -6,7 +6,8 @@ import { ask } from '../ui/dialog';
 import type { MenuItem } from '../ui/menu';
 import { notify, notifyError } from '../ui/notices';
 import { t } from '../words/console';
-import { disconnect, state, target, targetPath, view, viewer } from './connection';
+import { disconnect, state, view, viewer } from './connection';
+import { target, targetPath } from './guest';
 
 /** A BIOS buffers only 15 keys. */
 const KEY_PAUSE_MS = 30;

@@ -13,12 +13,18 @@ const FIELDS = new Map<string, Test>([
     ['type', (resource, word) => resource.type === word || TYPE_NAMES[resource.type] === word],
 ]);
 
+/** Only a word with a separator counts as an address. Otherwise "10" would find every guest. */
+const hasAddress: Test = ({ ip = '', mac = '' }, word) =>
+    (/[.:]/.test(word) && ip.toLowerCase().includes(word)) ||
+    (/^[0-9a-f]{2}[:-][0-9a-f]/.test(word) && mac.toLowerCase().includes(word.replaceAll('-', ':')));
+
 const hasText: Test = (resource, word) =>
     resource.name.toLowerCase().includes(word) ||
     (resource.vmid > 0 && String(resource.vmid).startsWith(word)) ||
-    resource.tags.toLowerCase().includes(word);
+    resource.tags.toLowerCase().includes(word) ||
+    hasAddress(resource, word);
 
-/** All words must match. A word such as "tag:prod" narrows one field; others search name, id and tags. */
+/** All words must match. A word such as "tag:prod" narrows one field; others search name, id, tags and addresses. */
 export function makeFilter(text: string): (resource: Resource) => boolean {
     const words = text.toLowerCase().split(/\s+/).filter(Boolean);
     const tests = words.map((word): ((resource: Resource) => boolean) => {
@@ -29,8 +35,8 @@ export function makeFilter(text: string): (resource: Resource) => boolean {
     return (resource) => tests.every((test) => test(resource));
 }
 
-const TEXTS = ['name', 'node', 'status', 'tags'] as const;
-const FIGURES = ['cpu', 'mem', 'uptime'] as const;
+const TEXTS = ['name', 'node', 'status', 'tags', 'pool', 'type', 'ip', 'mac', 'hastate'] as const;
+const FIGURES = ['cpu', 'mem', 'uptime', 'maxdisk'] as const;
 
 export const compareNames = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -39,15 +45,20 @@ export function orderMoves(order: string): boolean {
     return FIGURES.some((field) => field === order.replace(/^-/, ''));
 }
 
-/** Sorts by a field; "-" before it reverses the order. The id decides ties and unknown fields. */
-export function sortResources(resources: Resource[], order: string): Resource[] {
+/** Sorts by a field; "-" before it reverses the order. The id decides ties and unknown fields.
+ * `keyOf` replaces the field. */
+export function sortResources(
+    resources: Resource[],
+    order: string,
+    keyOf?: (resource: Resource) => number,
+): Resource[] {
     const sign = order.startsWith('-') ? -1 : 1;
     const name = order.replace(/^-/, '');
     const text = TEXTS.find((field) => field === name);
     const figure = FIGURES.find((field) => field === name) ?? 'vmid';
     const keyed = resources.map((resource) => ({
         resource,
-        key: text ? sortKey(resource[text]) : resource[figure],
+        key: keyOf?.(resource) ?? (text ? sortKey(resource[text] ?? '') : resource[figure]),
     }));
     keyed.sort((a, b) =>
         a.key === b.key ? a.resource.vmid - b.resource.vmid : a.key < b.key ? -sign : sign,
@@ -60,14 +71,22 @@ function sortKey(text: string): string {
     return text.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(10, '0'));
 }
 
-/** Returns the best matches: exact names and ids first, then names that begin with the text. */
+/** Returns the best matches: exact names, ids and addresses first, then names that begin with the text. */
 export function searchResources(resources: Resource[], text: string, limit: number): Resource[] {
     const word = text.trim().toLowerCase();
     const ranks: Resource[][] = [[], [], []];
     for (const resource of resources.filter(makeFilter(text))) {
         const name = resource.name.toLowerCase();
-        const exact = name === word || String(resource.vmid) === word;
+        const exact =
+            name === word || String(resource.vmid) === word || resource.ip?.split(',').includes(word);
         ranks[exact ? 0 : name.startsWith(word) ? 1 : 2].push(resource);
     }
     return ranks.flat().slice(0, limit);
+}
+
+/** Returns the ids from one to another, in the order of the list. Without `from` in it, the range is `to` alone. */
+export function idsBetween(ids: string[], from: string, to: string): string[] {
+    const end = ids.indexOf(to);
+    const start = ids.includes(from) ? ids.indexOf(from) : end;
+    return end < 0 ? [] : ids.slice(Math.min(start, end), Math.max(start, end) + 1);
 }

@@ -1,5 +1,8 @@
 // The rows of /cluster/resources, and what follows from one row.
 
+/** So many guests get a card each. */
+export const FEW_GUESTS = 24;
+
 export type GuestType = 'qemu' | 'lxc';
 
 /** A guest, node, storage or pool. Fields that a type does not have are 0 or empty. */
@@ -23,6 +26,10 @@ export interface Resource {
     qmpstatus?: string;
     lock?: string;
     hastate?: string;
+    /** Addresses, separated by commas. */
+    ip?: string;
+    mac?: string;
+    maintenance?: number;
     storage?: string;
     plugintype?: string;
     content?: string;
@@ -60,12 +67,18 @@ export function isGuest(resource: Resource): resource is Guest {
 /** The state for people. The API calls a paused guest and a template "running" and "stopped". */
 export function stateOf(resource: Resource): string {
     if (resource.template) return 'template';
+    if (resource.maintenance && resource.status === 'online') return 'maintenance';
     const halted = ['paused', 'suspended', 'io-error'].includes(resource.qmpstatus ?? '');
     return resource.status === 'running' && halted ? 'paused' : resource.status;
 }
 
 export function splitTags(tags: string): string[] {
     return tags.split(/[;, ]+/).filter(Boolean);
+}
+
+/** Returns the IP addresses of a guest, those of version 4 first. */
+export function addressesOf({ ip }: Resource): string[] {
+    return ip?.split(',').sort((a, b) => Number(a.includes(':')) - Number(b.includes(':'))) ?? [];
 }
 
 /** The address of the place that shows the resource. */

@@ -3,7 +3,7 @@ import { batch, signal, type Signal } from '@preact/signals';
 import { completeRow, type Resource, type ResourceRow } from './resource';
 
 /** The fields by which lists filter and trees group. */
-const LABELS = ['name', 'node', 'status', 'qmpstatus', 'tags', 'pool', 'template'] as const;
+const LABELS = ['name', 'node', 'status', 'qmpstatus', 'tags', 'pool', 'template', 'ip', 'mac'] as const;
 
 export class Store {
     private cells = new Map<string, Signal<Resource>>();

@@ -34,6 +34,10 @@ export function actionOfTask(type: string): string | undefined {
     return /^(?:qm|vz)(start|shutdown|stop|reboot|resume)$/.exec(type)?.[1];
 }
 
+export function isShutdown({ type }: Task): boolean {
+    return /^(qm|vz|ha)shutdown$/.test(type);
+}
+
 export function placeOfTask(upid: string): string {
     return `/task/${encodeURIComponent(upid)}`;
 }

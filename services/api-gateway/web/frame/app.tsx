@@ -1,5 +1,6 @@
 // The frame of the page, and the login above it.
 import './frame.css';
+import './work.css';
 import { useEffect, useRef } from 'preact/hooks';
 import { session } from '../app/api';
 import { follow } from '../app/live';
@@ -12,6 +13,7 @@ import { BottomBar, Foot } from './foot';
 import { Login } from './login';
 import { Top } from './top';
 import { Tree } from './tree';
+import { Work } from './work';
 
 export function App() {
     const user = session.value?.username;
@@ -30,6 +32,7 @@ export function App() {
                     <Top />
                     {!phone.value && <Tree />}
                     <Main />
+                    <Work />
                     {phone.value ? <BottomBar /> : <Foot />}
                     <NoticeHost />
                     <MenuHost />

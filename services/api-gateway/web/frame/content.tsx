@@ -2,7 +2,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { connection, currentAtMs, refresh } from '../app/live';
 import { loaded, resourcesOf } from '../app/resources';
-import { mayAnywhere, permissions } from '../app/rights';
+import { mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
 import { matchRoute } from '../core/route';
 import { addressOf, places, type Place } from '../places/places';
@@ -10,10 +10,15 @@ import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatNumber, formatTime } from '../words/format';
 import { t } from '../words/frame';
+import { ConsoleHost } from './console-host';
 
 /** The places that have a name and on which the user has a right. */
 export function listedPlaces(): Place[] {
     return places.filter((place) => place.title && (!place.needs || mayAnywhere(...place.needs)));
+}
+
+export function homeTitle(): string {
+    return seesNodes() ? common('datacenter') : t('myGuests');
 }
 
 function DatacenterHead({ current }: { current: Place }) {
@@ -28,7 +33,7 @@ function DatacenterHead({ current }: { current: Place }) {
         .map((place) => ({ href: addressOf(place), label: place.title!(), current: place === current }));
     return (
         <>
-            <Head title={common('datacenter')} detail={t('counts', counts)} />
+            <Head title={homeTitle()} detail={t(seesNodes() ? 'counts' : 'ownCounts', counts)} />
             <Tabs label={common('datacenter')} tabs={tabs} />
         </>
     );
@@ -72,6 +77,7 @@ export function Main() {
         <main id="content" class={connection.value} tabIndex={-1} ref={element}>
             <ConnectionLoss />
             <Content />
+            <ConsoleHost />
         </main>
     );
 }

@@ -7,6 +7,7 @@ import { Icon, type IconName } from '../ui/icon';
 import { TaskLink, TaskResult, TaskTable } from '../ui/tasks';
 import { t as common } from '../words/common';
 import { t } from '../words/frame';
+import { homeTitle } from './content';
 
 const SHOWN_TASKS = 30;
 const expanded = stored('footExpanded', false);
@@ -54,7 +55,7 @@ export function BottomBar() {
     );
     return (
         <nav class="bottom-bar" aria-label={t('mainPlaces')}>
-            {link('/', 'datacenter', common('datacenter'))}
+            {link('/', 'datacenter', homeTitle())}
             {link('/guests', 'qemu', common('guests'))}
             {link('/tasks', unseenFailures().length ? 'warning' : 'list', common('tasks'))}
             {link('/more', 'dots', common('more'))}

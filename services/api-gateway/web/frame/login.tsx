@@ -1,6 +1,7 @@
 // The login form.
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, describeError, request } from '../app/api';
+import { consentText, readLoginOptions } from '../app/cluster-options';
 import { logIn } from '../app/session';
 import { language, stored } from '../app/settings';
 import { MANUAL } from '../core/help';
@@ -37,6 +38,22 @@ function RealmField() {
                 ))}
             </select>
         </label>
+    );
+}
+
+function Consent() {
+    useEffect(() => void readLoginOptions(), []);
+    if (!consentText.value) return null;
+    return (
+        <>
+            <div class="consent" role="group" aria-label={t('consent')} tabIndex={0}>
+                {consentText.value}
+            </div>
+            <label class="check">
+                <input type="checkbox" name="consent" required />
+                {t('agree')}
+            </label>
+        </>
     );
 }
 
@@ -86,6 +103,7 @@ export function Login({ previousUser }: { previousUser?: string }) {
                     <input name="password" type="password" required autocomplete="current-password" />
                 </label>
                 <RealmField />
+                <Consent />
                 <Button kind="main" submit busy={busy}>
                     {t('logIn')}
                 </Button>

@@ -1,49 +1,21 @@
-// The search in the top bar. It finds resources and places without a request.
-import type { ComponentChildren } from 'preact';
+// The search in the top bar. It loads its index on first use.
+import { signal } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
-import { resourcesOf } from '../app/resources';
 import { go } from '../app/router';
-import { searchResources } from '../core/filter';
-import { placeOf } from '../core/resource';
-import { addressOf } from '../places/places';
-import { Icon, StateIcon } from '../ui/icon';
+import { Icon } from '../ui/icon';
 import { useKeys } from '../ui/keys';
+import { notifyStalePage } from '../ui/notices';
 import { t } from '../words/frame';
-import { listedPlaces } from './content';
+import type { Hit } from './search-hits';
 
-const MAX_RESOURCES = 8;
+const finder = signal<((text: string) => Hit[]) | undefined>(undefined);
 
-interface Hit {
-    address: string;
-    icon: ComponentChildren;
-    label: string;
-    detail?: string;
+function loadFinder(): Promise<unknown> {
+    return import('./search-hits').then((module) => (finder.value = module.findHits), notifyStalePage);
 }
 
 function findHits(text: string): Hit[] {
-    const resources = searchResources(resourcesOf('qemu', 'lxc', 'node', 'storage'), text, MAX_RESOURCES);
-    const words = text.toLowerCase().split(/\s+/);
-    const places = listedPlaces().filter((place) =>
-        words.every((word) => `${place.title!()} ${addressOf(place)}`.toLowerCase().includes(word)),
-    );
-    return [
-        ...resources.map((resource) => ({
-            address: placeOf(resource),
-            icon: <StateIcon resource={resource} />,
-            label: resource.name,
-            detail: [resource.vmid, resource.type !== 'node' && resource.node].filter(Boolean).join(' · '),
-        })),
-        ...places.map((place) => ({
-            address: addressOf(place),
-            icon: <Icon name="move" tone="off" />,
-            label: place.title!(),
-        })),
-        {
-            address: `/guests?q=${encodeURIComponent(text)}`,
-            icon: <Icon name="list" tone="off" />,
-            label: t('searchGuests', { text }),
-        },
-    ];
+    return (text && finder.value?.(text)) || [];
 }
 
 export function Search() {
@@ -52,10 +24,10 @@ export function Search() {
     const [chosen, setChosen] = useState(0);
     const focus = () => input.current!.focus();
     useKeys({ '/': focus, 'Ctrl+k': focus, '?': () => go('/keys') });
-    const hits = text.trim() ? findHits(text.trim()) : [];
+    const hits = findHits(text.trim());
     const leave = (hit?: Hit) => {
-        if (hit) go(hit.address);
         document.getElementById('content')!.focus();
+        hit?.run();
     };
     const type = (value: string) => {
         setText(value);
@@ -65,6 +37,8 @@ export function Search() {
         const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
         if (event.isComposing) return;
         if (step && hits.length) setChosen((chosen + step + hits.length) % hits.length);
+        else if (event.key === 'Enter' && !finder.value)
+            void loadFinder().then(() => leave(findHits(text.trim())[0]));
         else if (event.key === 'Enter') leave(hits[chosen]);
         else if (event.key === 'Escape') leave();
         else return;
@@ -85,6 +59,7 @@ export function Search() {
                 placeholder={t('search')}
                 value={text}
                 onInput={(event) => type(event.currentTarget.value)}
+                onFocus={loadFinder}
                 onBlur={() => type('')}
                 onKeyDown={onKeyDown}
             />
@@ -105,6 +80,11 @@ function Hits({ hits, chosen, open }: { hits: Hit[]; chosen: number; open: (hit:
                     id={`hit-${index}`}
                     role="option"
                     aria-selected={index === chosen}
+                    ref={
+                        index === chosen
+                            ? (option) => option?.scrollIntoView({ block: 'nearest' })
+                            : undefined
+                    }
                     onClick={() => open(hit)}
                 >
                     {hit.icon}

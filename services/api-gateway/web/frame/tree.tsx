@@ -1,18 +1,22 @@
 // The tree of resources at the left.
 import { computed } from '@preact/signals';
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests } from '../app/guest-calls';
 import { resourcesOf, store } from '../app/resources';
+import { seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
-import { isGuest, placeOf, stateOf } from '../core/resource';
+import { sortResources } from '../core/filter';
+import { FEW_GUESTS, isGuest, placeOf, stateOf } from '../core/resource';
 import { groupResources, type Group, type TreeView } from '../core/tree';
-import { Icon, Spinner, StateIcon } from '../ui/icon';
+import { GuestIcons, GuestMarks, MaintenanceMark } from '../ui/guest-marks';
+import { Icon, StateIcon } from '../ui/icon';
 import { openMenu } from '../ui/menu';
 import { rowHeight, Rows } from '../ui/rows';
+import { TreeTags } from '../ui/tags';
 import { t as common } from '../words/common';
 import { formatNumber } from '../words/format';
 import { t } from '../words/frame';
+import { homeTitle } from './content';
 
 /** With more resources, the groups start closed. */
 const FEW_RESOURCES = 80;
@@ -26,12 +30,19 @@ const groups = computed(() =>
 const keyOf = (group: Group) => `${view.value}/${group.name}`;
 const isOpen = (group: Group) => opened.value[keyOf(group)] ?? store.ids.value.length <= FEW_RESOURCES;
 
-const lines = computed(() =>
-    groups.value.flatMap((group): { group: Group; id?: string }[] => [
+/** A user who owns a few guests gets a plain list of them. */
+const isFlat = computed(() => !seesNodes() && resourcesOf('qemu', 'lxc').length <= FEW_GUESTS);
+
+const lines = computed((): { group: Group; id?: string }[] => {
+    if (isFlat.value) {
+        const group = { name: '', members: sortResources(resourcesOf('qemu', 'lxc'), 'vmid') };
+        return group.members.map(({ id }) => ({ group, id }));
+    }
+    return groups.value.flatMap((group) => [
         { group },
         ...(isOpen(group) ? group.members.map(({ id }) => ({ group, id })) : []),
-    ]),
-);
+    ]);
+});
 
 function isCurrent(address: string): boolean {
     const [place, search] = address.split('?');
@@ -63,6 +74,7 @@ function GroupLine({ group, style }: { group: Group; style: string }) {
                 {node && <StateIcon resource={node} />}
                 <span class="ellipsis">{label}</span>
                 <small>{formatNumber((node ? group.members.filter(isGuest) : group.members).length)}</small>
+                <MaintenanceMark node={node} />
             </a>
         </div>
     );
@@ -84,8 +96,10 @@ function MemberLine({ id, style }: { id: string; style: string }) {
                 aria-current={isCurrent(address) || undefined}
                 onContextMenu={onMenu}
             >
-                {busyGuests.value.has(id) ? <Spinner /> : <StateIcon resource={resource} />}
+                {isGuest(resource) ? <GuestIcons guest={resource} /> : <StateIcon resource={resource} />}
                 <span class="ellipsis">{resource.name}</span>
+                {isGuest(resource) && <GuestMarks guest={resource} />}
+                {resource.tags && <TreeTags tags={resource.tags} />}
                 <small>{resource.vmid || (elsewhere && resource.node)}</small>
             </a>
         </div>
@@ -100,9 +114,10 @@ export function Tree() {
         return <GroupLine key={keyOf(group)} group={group} style={style} />;
     };
     return (
-        <nav class="tree" aria-label={t('tree')}>
+        <nav class={isFlat.value ? 'tree flat' : 'tree'} aria-label={t('tree')}>
             <select
                 aria-label={t('view')}
+                hidden={isFlat.value}
                 value={view.value}
                 onChange={(event) => (view.value = event.currentTarget.value as TreeView)}
             >
@@ -113,7 +128,7 @@ export function Tree() {
             </select>
             <a href="/" aria-current={path.value === '/' || undefined}>
                 <Icon name="datacenter" tone="off" />
-                {common('datacenter')}
+                {homeTitle()}
             </a>
             <Rows name="tree" label={t('tree')} count={shown.length} height={rowHeight(28)} row={row} />
         </nav>

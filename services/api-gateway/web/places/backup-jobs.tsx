@@ -6,7 +6,7 @@ import { useCall } from '../app/use-api';
 import { isOn, toText } from '../core/schema';
 import { placeOfTask } from '../core/task';
 import { storageNames } from '../forms/choices';
-import { runChange, useFresh, type Row } from '../forms/data';
+import { useFresh, type Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
@@ -17,6 +17,7 @@ import { Icon } from '../ui/icon';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
 import { t } from '../words/backup-jobs';
 import { formatTime } from '../words/format';
+import { runJobNow } from './backup-job-run';
 import type { PlaceProps } from './places';
 import { SchedulePreview } from './schedule-preview';
 
@@ -97,15 +98,7 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
         return run && <RunState run={run} />;
     };
     const runNow = ({ id }: Row) => (
-        <Button
-            refusal={lacks('/', 'Sys.Modify')}
-            onClick={() =>
-                void runChange(
-                    `${t('runNow')} · ${toText(id)}`,
-                    request(`POST ${api}/{id}/run`, { id: toText(id) }),
-                )
-            }
-        >
+        <Button refusal={lacks('/', 'Sys.Modify')} onClick={() => void runJobNow(api, toText(id))}>
             {t('runNow')}
         </Button>
     );

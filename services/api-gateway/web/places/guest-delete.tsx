@@ -1,28 +1,28 @@
 // Deletes guests, after a confirmation that names what is lost and what is kept.
+import type { ComponentChildren } from 'preact';
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
-import { call } from '../app/api';
+import { readLastBackups, WEEK_SECONDS } from '../app/last-backups';
 import { hasMethod } from '../app/methods';
 import { go, path } from '../app/router';
 import { waitForTask } from '../app/tasks';
 import { ownDisks, sizeBytes } from '../core/guest-config';
 import type { Guest } from '../core/resource';
 import { isOn, toValues } from '../core/schema';
-import { storageNames } from '../forms/choices';
 import type { Row } from '../forms/data';
 import { ask } from '../ui/dialog';
+import { GuestNames } from '../ui/guest-names';
 import { notifyError } from '../ui/notices';
 import { t as common } from '../words/common';
-import { formatBytes, formatTime } from '../words/format';
+import { formatAge, formatBytes, formatTime } from '../words/format';
 import { t } from '../words/guest';
-
-const WEEK_SECONDS = 7 * 86400;
-const NAMES_SHOWN = 8;
+import { t as dialogs } from '../words/guest-dialogs';
 
 interface Consequences {
     lost: string[];
     kept: string[];
     /** The guest has a recent backup, so the user need not type its name. */
     backedUp: boolean;
+    list?: ComponentChildren;
 }
 
 async function countSnapshots(guest: Guest): Promise<number> {
@@ -31,22 +31,13 @@ async function countSnapshots(guest: Guest): Promise<number> {
     return rows.filter((row) => row.name !== 'current').length;
 }
 
-/** Returns the time of the newest backup that the user can see, or 0. */
-async function lastBackup({ node, vmid }: Guest): Promise<number> {
-    const read = (storage: string) =>
-        call('GET /nodes/{node}/storage/{storage}/content', { node, storage, vmid, content: 'backup' }).catch(
-            () => [],
-        );
-    const backups = (await Promise.all(storageNames(node, 'backup').map(read))).flat();
-    return Math.max(0, ...backups.map((backup) => backup.ctime ?? 0));
-}
-
 async function consequencesOfOne(guest: Guest): Promise<Consequences> {
-    const [config, snapshots, backup] = await Promise.all([
+    const [config, snapshots, { times }] = await Promise.all([
         requestGuest<Row>(guest, 'GET', '/config'),
         countSnapshots(guest),
-        lastBackup(guest),
+        readLastBackups(),
     ]);
+    const backup = times.get(guest.vmid) ?? 0;
     const disks = ownDisks(toValues(config)).map(({ name, volume, size }) => {
         const bytes = sizeBytes(size);
         return t('lostDisk', { name, detail: bytes ? `${formatBytes(bytes)}, ${volume}` : volume });
@@ -58,23 +49,42 @@ async function consequencesOfOne(guest: Guest): Promise<Consequences> {
     };
 }
 
-function consequencesOfMany(guests: Guest[]): Consequences {
-    const named = guests.slice(0, NAMES_SHOWN).map((guest) => t('lostGuest', { name: nameGuests([guest]) }));
-    const rest = guests.length > NAMES_SHOWN ? [t('lostMore', { count: guests.length - NAMES_SHOWN })] : [];
-    return { lost: [...named, ...rest], kept: [t('keptBackups')], backedUp: false };
+/** The guests without a backup come first. */
+async function consequencesOfMany(guests: Guest[]): Promise<Consequences> {
+    const { times, complete } = await readLastBackups();
+    const saved = guests.filter(({ vmid }) => times.has(vmid));
+    const unsaved = guests.filter(({ vmid }) => !times.has(vmid));
+    const note = ({ vmid }: Guest) =>
+        times.has(vmid) ? (
+            <span class="muted">{dialogs('backupOf', { age: formatAge(times.get(vmid)!) })}</span>
+        ) : (
+            <span class="bad">{dialogs(complete ? 'noBackup' : 'noBackupFound')}</span>
+        );
+    const counts = { count: unsaved.length, total: guests.length };
+    return {
+        lost: [
+            dialogs('lostAll'),
+            ...(unsaved.length ? [dialogs(complete ? 'unsaved' : 'maybeUnsaved', counts)] : []),
+        ],
+        kept: saved.length ? [dialogs('keptBackups', { ...counts, count: saved.length })] : [],
+        backedUp: false,
+        list: <GuestNames guests={[...unsaved, ...saved]} note={note} />,
+    };
 }
 
 /** A protected guest keeps running: the API then refuses its deletion. */
 async function stopAndDelete(guest: Guest, options: FormData): Promise<unknown> {
     if (guest.status !== 'stopped' && !isOn((await requestGuest<Row>(guest, 'GET', '/config')).protection)) {
-        await waitForTask(await requestGuest(guest, 'POST', '/status/stop'));
+        await waitForTask(await requestGuest(guest, 'POST', '/status/stop', { 'overrule-shutdown': true }));
     }
     return requestGuest(guest, 'DELETE', '', Object.fromEntries(options));
 }
 
 async function askAndDelete(guests: Guest[]): Promise<void> {
     const one = guests.length === 1;
-    const { lost, kept, backedUp } = one ? await consequencesOfOne(guests[0]) : consequencesOfMany(guests);
+    const { lost, kept, backedUp, list } = await (one
+        ? consequencesOfOne(guests[0])
+        : consequencesOfMany(guests));
     const running = guests.some((guest) => guest.status !== 'stopped');
     const options = await ask({
         title: t('deleteQuestion', { name: nameGuests(guests) }),
@@ -84,16 +94,19 @@ async function askAndDelete(guests: Guest[]): Promise<void> {
         kept,
         typeName: backedUp && !running ? undefined : one ? guests[0].name : String(guests.length),
         fields: (
-            <div>
-                <label class="check">
-                    <input type="checkbox" name="purge" value="1" defaultChecked />
-                    {t('purge')}
-                </label>
-                <label class="check">
-                    <input type="checkbox" name="destroy-unreferenced-disks" value="1" />
-                    {t('destroyUnlisted')}
-                </label>
-            </div>
+            <>
+                {list}{' '}
+                <div>
+                    <label class="check">
+                        <input type="checkbox" name="purge" value="1" defaultChecked />
+                        {one ? t('purge') : dialogs('purge')}
+                    </label>
+                    <label class="check">
+                        <input type="checkbox" name="destroy-unreferenced-disks" value="1" />
+                        {one ? t('destroyUnlisted') : dialogs('destroyUnlisted')}
+                    </label>
+                </div>
+            </>
         ),
     });
     if (!options) return;

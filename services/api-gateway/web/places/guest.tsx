@@ -1,15 +1,17 @@
 // The head and the tabs of a guest.
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests, requestGuest, runForGuests } from '../app/guest-calls';
-import { findGuest, resourcesOf } from '../app/resources';
-import { lacks, may } from '../app/rights';
-import { go, query } from '../app/router';
-import { stateOf, type Guest } from '../core/resource';
-import { openPanel, Split } from '../forms/panel';
+import { busyGuests } from '../app/guest-calls';
+import { findGuest } from '../app/resources';
+import { may, seesNodes } from '../app/rights';
+import { query } from '../app/router';
+import { tasks } from '../app/tasks';
+import { stateOf } from '../core/resource';
+import { isShutdown, outcomeOf } from '../core/task';
+import { Split } from '../forms/panel';
 import { Button } from '../ui/button';
-import { confirm } from '../ui/dialog';
+import { describeLock, GuestMarks } from '../ui/guest-marks';
 import { Spinner, StateIcon } from '../ui/icon';
-import { Menu, type MenuItem } from '../ui/menu';
+import { Menu } from '../ui/menu';
 import { Empty, Head, Tabs, Tags } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatDuration } from '../words/format';
@@ -18,71 +20,41 @@ import { guestPanels } from './guest-panels';
 import { guestTabs, type GuestProps } from './guest-tabs';
 import type { PlaceProps } from './places';
 
-/** These actions have a button of their own. */
-const BUTTONS = ['start', 'resume', 'shutdown', 'console'];
-
-async function confirmAndRun(
-    guest: Guest,
-    name: 'reset' | 'unlock',
-    call: (guest: Guest) => Promise<unknown>,
-) {
-    const question = { title: `${t(name)}: ${guest.name}?`, verb: t(name), text: t(`${name}Loss`) };
-    if (await confirm(question)) await runForGuests(t(name), [guest], call);
-}
-
-const reset = (guest: Guest) => requestGuest(guest, 'POST', '/status/reset');
-const unlock = (guest: Guest) =>
-    requestGuest(guest, 'PUT', '/config', { delete: 'lock', skiplock: guest.type === 'qemu' || undefined });
-
-/** The actions that only this page offers. */
-function ownActions(guest: Guest): MenuItem[] {
-    const path = `/vms/${guest.vmid}`;
-    const items: MenuItem[] = [];
-    if (guest.type === 'qemu' && guest.status === 'running') {
-        const run = () => confirmAndRun(guest, 'reset', reset);
-        items.push({ icon: 'restart', label: t('reset'), refusal: lacks(path, 'VM.PowerMgmt'), run });
-    }
-    if (guest.lock)
-        items.push({ icon: 'lock', label: t('unlock'), run: () => confirmAndRun(guest, 'unlock', unlock) });
-    if (resourcesOf('node').length > 1) {
-        const run = () => openPanel({ action: 'migrate' });
-        items.push({ icon: 'move', label: t('migrate'), refusal: lacks(path, 'VM.Migrate'), run });
-    }
-    if (!guest.template) {
-        const sid = `${guest.type === 'qemu' ? 'vm' : 'ct'}:${guest.vmid}`;
-        const run = () => go(`/ha/resources?${guest.hastate ? `edit=${sid}` : `add=1&for=${sid}`}`);
-        items.push({ icon: 'datacenter', label: t('manageHa'), refusal: lacks('/', 'Sys.Console'), run });
-    }
-    return items;
-}
-
 function Detail({ guest }: GuestProps) {
-    const state = busyGuests.value.get(guest.id) ?? common.known(stateOf(guest));
+    const busy = busyGuests.value.get(guest.id);
+    const state = busy ? `${busy}…` : common.known(stateOf(guest));
     const notes = [
         state,
         guest.uptime > 0 && formatDuration(guest.uptime),
-        guest.lock && t('locked', { lock: guest.lock }),
+        guest.lock && describeLock(guest.lock),
     ];
     return (
         <>
             {guest.type === 'qemu' ? 'VM' : 'CT'} {guest.vmid} ·{' '}
-            <a class="underlined" href={`/node/${guest.node}`}>
-                {guest.node}
-            </a>{' '}
-            · {notes.filter(Boolean).join(' · ')} <Tags tags={guest.tags} />
+            {seesNodes() && (
+                <>
+                    <a class="underlined" href={`/node/${guest.node}`}>
+                        {guest.node}
+                    </a>
+                    {' · '}
+                </>
+            )}
+            {notes.filter(Boolean).join(' · ')} <GuestMarks guest={{ ...guest, lock: undefined }} />{' '}
+            <Tags tags={guest.tags} />
         </>
     );
 }
 
+/** While the guest shuts down, "Stop now" takes the place of "Shut down". */
+function buttonsOf({ guest }: GuestProps): string[] {
+    const waits = tasks.value.some(
+        (task) => isShutdown(task) && task.id === String(guest.vmid) && outcomeOf(task.status) === 'running',
+    );
+    return ['start', 'resume', waits ? 'stop' : 'shutdown', 'console'];
+}
+
 function GuestHead({ guest }: GuestProps) {
     const busy = busyGuests.value.has(guest.id);
-    const actions = guestMenu([guest]);
-    const others = actions.filter(({ name }) => !BUTTONS.includes(name) && name !== 'migrate');
-    const menu = () => [
-        ...others.filter((item) => !item.destroys),
-        ...ownActions(guest),
-        ...others.filter((item) => item.destroys),
-    ];
     return (
         <Head
             title={guest.name}
@@ -90,21 +62,19 @@ function GuestHead({ guest }: GuestProps) {
             detail={<Detail guest={guest} />}
         >
             <div class="row">
-                {actions
-                    .filter(({ name }) => BUTTONS.includes(name))
-                    .map(({ name, icon, label, refusal, run }) => (
-                        <Button
-                            key={name}
-                            icon={icon}
-                            kind={name === 'start' ? 'main' : undefined}
-                            busy={busy && name !== 'console'}
-                            refusal={refusal}
-                            onClick={run}
-                        >
-                            {label}
-                        </Button>
-                    ))}
-                <Menu label={common('more')} kind="plain" items={menu} />
+                {guestMenu([guest], buttonsOf({ guest })).map(({ name, icon, label, refusal, run }) => (
+                    <Button
+                        key={name}
+                        icon={icon}
+                        kind={name === 'start' ? 'main' : undefined}
+                        busy={busy && name !== 'console' && name !== 'stop'}
+                        refusal={refusal}
+                        onClick={run}
+                    >
+                        {label}
+                    </Button>
+                ))}
+                <Menu label={common('more')} kind="plain" items={() => guestMenu([guest])} />
             </div>
         </Head>
     );

@@ -1,8 +1,9 @@
 // Migrates a selection of guests.
+import { openPanelOf } from '../app/guest-actions';
+import { runOnServer } from '../app/guest-bulk';
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import { resourcesOf } from '../app/resources';
-import { go } from '../app/router';
-import { placeOf, type Guest } from '../core/resource';
+import type { Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
 import { t } from '../words/guest-actions';
 import { t as nodes } from '../words/nodes';
@@ -14,7 +15,7 @@ async function moveTo(guest: Guest, target: string): Promise<unknown> {
 }
 
 export default async function migrateGuests(guests: Guest[]): Promise<void> {
-    if (guests.length === 1) return go(`${placeOf(guests[0])}?action=migrate`);
+    if (guests.length === 1) return openPanelOf(guests[0], 'migrate');
     const targets = resourcesOf('node').filter(
         ({ node, status }) => status === 'online' && guests.some((guest) => guest.node !== node),
     );
@@ -37,5 +38,6 @@ export default async function migrateGuests(guests: Guest[]): Promise<void> {
     const homes = new Map(guests.map(({ id, node }) => [id, node]));
     const undo = (done: Guest[]) =>
         void runForGuests(t('migrate'), done, (guest) => moveTo(guest, homes.get(guest.id)!));
-    await runForGuests(t('migrate'), guests, (guest) => moveTo(guest, String(form.get('target'))), undo);
+    const params = { target: form.get('target'), online: true, 'with-local-disks': true };
+    await runOnServer({ label: t('migrate'), verb: 'migrate', params, undo }, guests);
 }

@@ -3,27 +3,27 @@ import './guests.css';
 import { computed, signal } from '@preact/signals';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests } from '../app/guest-calls';
+import { lastBackups, useLastBackups } from '../app/last-backups';
 import { resourcesOf, store } from '../app/resources';
-import { mayAnywhere } from '../app/rights';
 import { query, setQuery } from '../app/router';
 import { phone } from '../app/settings';
-import { makeFilter, orderMoves, sortResources } from '../core/filter';
-import { placeOf, stateOf, type Guest } from '../core/resource';
+import { idsBetween, makeFilter, orderMoves, sortResources } from '../core/filter';
+import { placeOf, stateOf, type Guest, type Resource } from '../core/resource';
 import { Button } from '../ui/button';
-import { Spinner, StateIcon } from '../ui/icon';
+import { GuestIcons, GuestMarks } from '../ui/guest-marks';
 import { useKeys } from '../ui/keys';
 import { Menu, openMenu } from '../ui/menu';
-import { Empty, Tags } from '../ui/parts';
+import { NewGuestLink } from '../ui/new-guest-link';
+import { Empty } from '../ui/parts';
 import { rowHeight, Rows } from '../ui/rows';
-import { BytesMeter, CpuMeter } from '../ui/usage';
 import { t as common } from '../words/common';
-import { formatDuration, formatNumber } from '../words/format';
+import { formatNumber } from '../words/format';
 import { t } from '../words/guests';
-import { t as placeNames } from '../words/places';
+import { columnMenu, columnStyle, hasOwnColumns, shownColumns } from './guests-columns';
 
 const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
+const ROW_BUTTONS = ['start', 'resume', 'shutdown'];
 
 const selection = signal<ReadonlySet<string>>(new Set());
 /** The id of the row that the keys act on. */
@@ -31,6 +31,8 @@ const cursor = signal('');
 /** Asks the row at the cursor to take the focus, as soon as it exists. */
 const focusWanted = signal(false);
 const reorders = signal(0);
+/** The row that was ticked last. A range begins there. */
+let anchor = '';
 
 const filterText = computed(() => query.value.get('q') ?? '');
 const order = computed(() => query.value.get('sort') ?? 'vmid');
@@ -38,13 +40,22 @@ const guests = computed(() => resourcesOf('qemu', 'lxc'));
 const shownIds = computed(() => {
     if (orderMoves(order.value)) void reorders.value;
     const matching = resourcesOf('qemu', 'lxc').filter(makeFilter(filterText.value));
-    return sortResources(matching, order.value).map(({ id }) => id);
+    const times = order.value.endsWith('backup') ? lastBackups.value.times : undefined;
+    const keyOf = times && (({ vmid }: Resource) => times.get(vmid) ?? 0);
+    return sortResources(matching, order.value, keyOf).map(({ id }) => id);
 });
 
-function toggle(id: string): void {
+/** With `isRange`, the rows back to the anchor follow. */
+function toggle(id: string, isRange = false): void {
     const next = new Set(selection.value);
-    if (!next.delete(id)) next.add(id);
+    const change = next.has(id) ? 'delete' : 'add';
+    for (const one of isRange ? idsBetween(shownIds.value, anchor, id) : [id]) next[change](one);
     selection.value = next;
+    anchor = id;
+}
+
+function pickedGuests(): Guest[] {
+    return guests.value.filter(({ id }) => selection.value.has(id)) as Guest[];
 }
 
 function clearSelection(): void {
@@ -57,9 +68,14 @@ function moveCursor(step: number): void {
     focusWanted.value = true;
 }
 
+function extendSelection(step: number): void {
+    const from = cursor.value;
+    moveCursor(step);
+    selection.value = new Set([...selection.value, ...idsBetween(shownIds.value, from, cursor.value)]);
+}
+
 function RowActions({ guest }: { guest: Guest }) {
-    const items = guestMenu([guest]);
-    const power = items.find(({ name }) => ['start', 'resume', 'shutdown'].includes(name));
+    const [power] = guestMenu([guest], ROW_BUTTONS);
     return (
         <span role="cell" class="actions">
             {power && !phone.value && (
@@ -71,7 +87,7 @@ function RowActions({ guest }: { guest: Guest }) {
                     onClick={power.run}
                 />
             )}
-            <Menu label={`${common('actions')}: ${guest.name}`} items={() => items} />
+            <Menu label={`${common('actions')}: ${guest.name}`} items={() => guestMenu([guest])} />
         </span>
     );
 }
@@ -87,9 +103,6 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
     const guest = store.get(id) as Guest | undefined;
     if (!guest) return null;
     const selected = selection.value.has(id);
-    const busy = busyGuests.value.get(id);
-    const state = stateOf(guest);
-    const running = state === 'running';
     return (
         <div
             role="row"
@@ -97,51 +110,44 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
             style={style}
             aria-rowindex={index + 2}
             onFocusIn={() => (cursor.value = id)}
-            onContextMenu={(event) => openMenu(event, guestMenu([guest]))}
+            onContextMenu={(event) => openMenu(event, guestMenu(selected ? pickedGuests() : [guest]))}
         >
             <span role="cell" class="pick">
                 <input
                     type="checkbox"
                     checked={selected}
                     aria-label={guest.name}
-                    onChange={() => toggle(id)}
+                    onClick={(event) => toggle(id, event.shiftKey)}
                 />
             </span>
             <span role="cell" class="title">
-                <a class="name" href={placeOf(guest)} title={common.known(state)} ref={link}>
-                    {busy ? <Spinner /> : <StateIcon resource={guest} />}
+                <a class="name" href={placeOf(guest)} title={common.known(stateOf(guest))} ref={link}>
+                    <GuestIcons guest={guest} />
                     <span class="ellipsis">{guest.name}</span>
                 </a>
+                {(guest.lock || guest.hastate) && <GuestMarks guest={guest} />}
             </span>
-            <span role="cell" class="vmid">
-                {guest.vmid}
-            </span>
-            <span role="cell" class="wide ellipsis">
-                {guest.node}
-            </span>
-            <span role="cell" class="cpu ellipsis off">
-                {busy ? `${busy}…` : running ? <CpuMeter resource={guest} /> : common.known(state)}
-            </span>
-            <span role="cell" class="memory">
-                {running && <BytesMeter used={guest.mem} total={guest.maxmem} />}
-            </span>
-            <span role="cell" class="wide">
-                {running && formatDuration(guest.uptime)}
-            </span>
-            <span role="cell" class="wide ellipsis">
-                <Tags tags={guest.tags} />
-            </span>
+            {shownColumns.value.map(({ name, cell, hint, grow }) => (
+                <span
+                    key={name}
+                    role="cell"
+                    class={grow || name === 'cpu' ? `${name} ellipsis` : name}
+                    title={hint?.(guest)}
+                >
+                    {cell(guest)}
+                </span>
+            ))}
             <RowActions guest={guest} />
         </div>
     );
 }
 
-function ColumnHead({ field, title, wide }: { field: string; title: string; wide?: boolean }) {
+function ColumnHead({ field, title }: { field: string; title: string }) {
     const direction =
         order.value === field ? 'ascending' : order.value === `-${field}` ? 'descending' : undefined;
     const descendNext = direction ? direction === 'ascending' : orderMoves(field);
     return (
-        <span role="columnheader" class={wide ? 'wide' : undefined} aria-sort={direction}>
+        <span role="columnheader" aria-sort={direction}>
             <button onClick={() => setQuery({ sort: descendNext ? `-${field}` : field })}>{title}</button>
         </span>
     );
@@ -165,37 +171,34 @@ function HeadRow() {
                 />
             </span>
             <ColumnHead field="name" title={common('name')} />
-            <ColumnHead field="vmid" title={common('id')} />
-            <ColumnHead field="node" title={common('node')} wide />
-            <ColumnHead field="cpu" title={common('cpu')} />
-            <ColumnHead field="mem" title={common('memory')} />
-            <ColumnHead field="uptime" title={common('uptime')} wide />
-            <ColumnHead field="tags" title={common('tags')} wide />
-            <span role="cell" />
+            {shownColumns.value.map(({ name, title }) => (
+                <ColumnHead key={name} field={name} title={title()} />
+            ))}
+            <span role="cell" class="actions">
+                {!phone.value && <Menu label={t('columns')} icon="columns" items={columnMenu} />}
+            </span>
         </div>
     );
 }
 
 function SelectionBar() {
-    const picked = guests.value.filter(({ id }) => selection.value.has(id)) as Guest[];
+    const picked = pickedGuests();
     if (!picked.length) return null;
     const hidden = picked.length - shownIds.value.filter((id) => selection.value.has(id)).length;
-    const items = guestMenu(picked);
     return (
         <div class="selection" role="group" aria-label={t('selection')}>
             <span class="grow">
                 <b>{t('selected', { count: formatNumber(picked.length) })}</b>
                 {hidden > 0 && <small> {t('hidden', { count: formatNumber(hidden) })}</small>}
             </span>
-            {items
-                .filter(({ name }) => BULK_BUTTONS.includes(name))
+            {guestMenu(picked, BULK_BUTTONS)
                 .slice(0, phone.value ? 1 : undefined)
                 .map((item) => (
                     <Button key={item.name} icon={item.icon} refusal={item.refusal} onClick={item.run}>
                         {item.label}
                     </Button>
                 ))}
-            <Menu label={common('more')} kind="plain" items={() => items} />
+            <Menu label={common('more')} kind="plain" items={() => guestMenu(picked)} />
             <Button kind="bare" icon="x" label={t('clear')} onClick={clearSelection} />
         </div>
     );
@@ -211,11 +214,7 @@ function NoGuests() {
     }
     return (
         <Empty title={t('noGuests')} text={t('noGuestsHint')}>
-            {mayAnywhere('VM.Allocate') && (
-                <a class="btn main" href="/create/vm">
-                    {placeNames('createVm')}
-                </a>
-            )}
+            <NewGuestLink />
         </Empty>
     );
 }
@@ -233,11 +232,16 @@ export default function Guests() {
     useKeys({
         j: () => moveCursor(1),
         k: () => moveCursor(-1),
+        J: () => extendSelection(1),
+        K: () => extendSelection(-1),
         ArrowDown: () => moveCursor(1),
         ArrowUp: () => moveCursor(-1),
         x: () => shownIds.value.includes(cursor.value) && toggle(cursor.value),
         Escape: clearSelection,
     });
+    useLastBackups(
+        order.value.endsWith('backup') || shownColumns.value.some(({ name }) => name === 'backup'),
+    );
     const ids = shownIds.value;
     const row = (index: number, style: string) => (
         <GuestRow key={ids[index]} id={ids[index]} index={index} style={style} />
@@ -260,7 +264,7 @@ export default function Guests() {
                 </span>
                 <SelectionBar />
             </div>
-            <div class="guests" ref={list}>
+            <div class={hasOwnColumns() ? 'guests own-columns' : 'guests'} style={columnStyle()} ref={list}>
                 {ids.length ? (
                     <Rows
                         name="guests"

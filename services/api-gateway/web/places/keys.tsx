@@ -21,6 +21,7 @@ export default function Keys() {
                             [t('keySearch'), keys('/', 'Ctrl+K')],
                             [t('keyRows'), keys('j', 'k', '↓', '↑')],
                             [t('keySelect'), keys('x')],
+                            [t('keyRange'), keys('Shift+J', 'Shift+K')],
                             [t('keyOpen'), keys('Enter')],
                             [t('keyClose'), keys('Esc')],
                             [placeNames('keys'), keys('?')],

@@ -1,5 +1,6 @@
 // All places and nodes. On a phone, this list replaces the tree.
 import { resourcesOf } from '../app/resources';
+import { seesNodes } from '../app/rights';
 import { compareNames } from '../core/filter';
 import { listedPlaces } from '../frame/content';
 import { Icon } from '../ui/icon';
@@ -24,13 +25,15 @@ export default function More() {
                         ))}
                     </div>
                 </Card>
-                <Card title={t('nodes')}>
-                    <div class="stack">
-                        {nodes.map((node) => (
-                            <ResourceLink resource={node} />
-                        ))}
-                    </div>
-                </Card>
+                {seesNodes() && (
+                    <Card title={t('nodes')}>
+                        <div class="stack">
+                            {nodes.map((node) => (
+                                <ResourceLink resource={node} />
+                            ))}
+                        </div>
+                    </Card>
+                )}
             </div>
         </>
     );

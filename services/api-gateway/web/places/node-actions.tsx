@@ -1,6 +1,6 @@
 // The actions on a node, for the list of nodes and for the page of a node.
 import { call } from '../app/api';
-import { resourcesOf } from '../app/resources';
+import { resourcesOf, store } from '../app/resources';
 import { lacks, mayAnywhere } from '../app/rights';
 import { runTask } from '../app/tasks';
 import { ask, confirm } from '../ui/dialog';
@@ -116,6 +116,14 @@ async function drain(node: string): Promise<void> {
     );
 }
 
+function maintenanceItem(node: string): MenuItem[] {
+    if (!store.peek(`node/${node}`)?.maintenance) return [];
+    const label = t('endMaintenance');
+    const run = () =>
+        void runTask(`${label} · ${node}`, call('DELETE /cluster/ha/nodes/{node}/maintenance', { node }));
+    return [{ icon: 'wrench', label, refusal: lacks('/', 'Sys.Console'), run }];
+}
+
 export function nodeMenu(node: string): MenuItem[] {
     const needs = (privilege: string) => (mayAnywhere(privilege) ? undefined : lacks('/vms', privilege));
     const alone = otherNodes(node).length ? undefined : t('noOtherNode');
@@ -145,6 +153,7 @@ export function nodeMenu(node: string): MenuItem[] {
             refusal: needs('VM.Migrate') ?? alone,
             run: () => void drain(node),
         },
+        ...maintenanceItem(node),
         ...removeItem(node),
     ];
 }

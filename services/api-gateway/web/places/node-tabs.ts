@@ -1,5 +1,6 @@
 // The tabs of /node/NODE.
 import type { ComponentType } from 'preact';
+import { may, mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { lazy } from '../ui/lazy';
 import { t } from '../words/places';
 
@@ -9,6 +10,20 @@ export interface NodeTab {
     view: ComponentType<{ node: string }>;
     /** Lists the tab only for users with this privilege on the node. */
     needs?: string;
+    /** Lists the tab only for users who pass this test. */
+    allows?: () => boolean;
+}
+
+function seesBackupStores(): boolean {
+    const paths = Object.keys(permissions.value ?? {}).filter((path) => path.startsWith('/datastore/'));
+    return paths.length > 0 || ['Audit', 'Allocate'].some((name) => may('/datastore', `Datastore.${name}`));
+}
+
+/** The tabs that the user may see. */
+export function tabsOfNode(node: string): NodeTab[] {
+    return nodeTabs.filter(({ needs, allows }) =>
+        needs ? may(`/nodes/${node}`, needs) : (allows?.() ?? true),
+    );
 }
 
 // prettier-ignore
@@ -17,9 +32,9 @@ export const nodeTabs: NodeTab[] = [
     { name: 'shell', title: () => t('shell'), view: lazy(() => import('./node-shell')), needs: 'Sys.Console' },
 
     // Tabs for the configuration
-    { name: 'network', title: () => t('network'), view: lazy(() => import('./node-network')) },
+    { name: 'network', title: () => t('network'), view: lazy(() => import('./node-network')), allows: () => seesNodes() || mayAnywhere('SDN.') },
     { name: 'system', title: () => t('system'), view: lazy(() => import('./node-system')), needs: 'Sys.Audit' },
-    { name: 'backup-stores', title: () => t('backupStores'), view: lazy(() => import('./node-backup-stores')) },
-    { name: 'replication', title: () => t('replication'), view: lazy(() => import('./node-replication')) },
+    { name: 'backup-stores', title: () => t('backupStores'), view: lazy(() => import('./node-backup-stores')), allows: seesBackupStores },
+    { name: 'replication', title: () => t('replication'), view: lazy(() => import('./node-replication')), allows: () => seesNodes() || mayAnywhere('VM.Replicate') },
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./node-tasks')) },
 ];

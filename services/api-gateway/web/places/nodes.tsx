@@ -4,6 +4,7 @@ import { may } from '../app/rights';
 import { sortResources } from '../core/filter';
 import type { Resource } from '../core/resource';
 import { Subtabs } from '../forms/subtabs';
+import { MaintenanceMark } from '../ui/guest-marks';
 import { Menu } from '../ui/menu';
 import { Card, Table, type Column } from '../ui/parts';
 import { BytesMeter, CpuMeter, ResourceLink } from '../ui/usage';
@@ -30,7 +31,15 @@ function NodeTable() {
     const whenOnline = (cell: Column<Resource>['cell']) => (node: Resource) =>
         node.status === 'online' && cell(node);
     const columns: Column<Resource>[] = [
-        { title: common('name'), cell: (node) => <ResourceLink resource={node} /> },
+        {
+            title: common('name'),
+            cell: (node) => (
+                <span class="row">
+                    <ResourceLink resource={node} />
+                    <MaintenanceMark node={node} />
+                </span>
+            ),
+        },
         { title: common('guests'), cell: countGuests },
         {
             title: common('cpu'),
@@ -45,7 +54,9 @@ function NodeTable() {
         },
         {
             title: common('uptime'),
-            cell: whenOnline((node) => <span class="ellipsis">{formatDuration(node.uptime)}</span>),
+            cell: whenOnline(
+                (node) => node.uptime > 0 && <span class="ellipsis">{formatDuration(node.uptime)}</span>,
+            ),
             minor: true,
         },
         {

@@ -27,7 +27,7 @@ export function addressOf(place: Place): string {
 
 // prettier-ignore
 export const places: Place[] = [
-    { path: '/', view: lazy(() => import('./datacenter')), title: () => t('summary'), tab: true },
+    { path: '/', view: lazy(() => import('./home')), title: () => t('summary'), tab: true },
     { path: '/guests', view: lazy(() => import('./guests')), title: () => t('guests'), tab: true },
     { path: '/nodes/:tab?', view: lazy(() => import('./nodes')), title: () => t('nodes'), tab: true, needs: ['Sys.'] },
     // Further tabs of the datacenter

@@ -8,6 +8,7 @@ import { Section, type RowAction } from '../forms/section';
 import { Loaded } from '../ui/parts';
 import { formatTime } from '../words/format';
 import { t } from '../words/replication';
+import { replicateNow } from './replication-run';
 
 const JOB = '/nodes/{node}/replication/{id}';
 const LOG_REFRESH_MS = 2000;
@@ -59,7 +60,11 @@ function actions(): RowAction[] {
             name: 'run',
             icon: 'play',
             label: t('runNow'),
-            form: (row) => ({ method: `POST ${JOB}/schedule_now`, fixed: addressOf(row) }),
+            form: (row) => ({
+                method: `POST ${JOB}/schedule_now`,
+                fixed: addressOf(row),
+                send: () => replicateNow(addressOf(row)),
+            }),
         },
         { name: 'log', icon: 'list', label: t('log'), view: (row) => <Log row={row} /> },
         {

@@ -9,10 +9,8 @@ import { useLoad } from '../app/use-api';
 import { placeOf } from '../core/resource';
 import { actionOfTask, outcomeOf, parseUpid, type Task } from '../core/task';
 import { Button, CopyButton } from '../ui/button';
-import { confirm } from '../ui/dialog';
-import { notifyError } from '../ui/notices';
 import { Card, Empty, Facts, Head, Loaded } from '../ui/parts';
-import { describeTask, TaskIcon, TaskResult } from '../ui/tasks';
+import { describeTask, stopTask, TaskIcon, TaskResult } from '../ui/tasks';
 import { t as common } from '../words/common';
 import { formatDuration, formatNumber, formatTime } from '../words/format';
 import { t } from '../words/tasks';
@@ -48,14 +46,6 @@ async function readProgress(task: Task, known: Progress): Promise<Progress> {
         lines: lines.slice(-MAX_LINES),
         skipped,
     };
-}
-
-async function stopTask(task: Task): Promise<void> {
-    const title = t('stopQuestion', { task: describeTask(task) });
-    if (!(await confirm({ title, text: t('stopLoss'), verb: t('stopTask') }))) return;
-    await request('DELETE /nodes/{node}/tasks/{upid}', { node: task.node, upid: task.upid }).catch(
-        notifyError,
-    );
 }
 
 /** Stays at the end of the log, unless the user has scrolled up. */

@@ -25,6 +25,8 @@ function makeRows(guests: number): ResourceRow[] {
         mem: (1 + (index % 7)) * GIB,
         maxmem: 8 * GIB,
         uptime: index * 600,
+        maxdisk: 32 * GIB,
+        ip: `10.0.${index >> 8}.${index & 255}`,
     }));
     return [...nodes, ...machines];
 }

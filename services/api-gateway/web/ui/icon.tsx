@@ -4,8 +4,10 @@ import { stateOf, type Resource } from '../core/resource';
 const PATHS = {
     book: 'M8 4.2C6.5 3 4.2 2.8 2 3.2v9c2.2-.4 4.5-.2 6 1 1.5-1.2 3.8-1.4 6-1v-9c-2.2-.4-4.5-.2-6 1v9',
     check: 'M3 8.5 6.5 12 13 4.5',
+    columns: 'M2 3h12v10H2zM6 3v10M10 3v10',
     copy: 'M5.5 5.5h8v8h-8zM10.5 5.5v-3h-8v8h3',
     datacenter: 'M2 13.5h12M3.5 13.5v-11h9v11M6 5.5h1M9 5.5h1M6 8.5h1M9 8.5h1',
+    disc: 'M14 8A6 6 0 1 1 2 8a6 6 0 0 1 12 0zM9.5 8a1.5 1.5 0 1 1-3 0 1.5 1.5 0 0 1 3 0z',
     dots: 'M2.6 8h.8M7.6 8h.8M12.6 8h.8M3 7.6v.8M8 7.6v.8M13 7.6v.8',
     edit: 'M2.5 13.5l.7-3.2 7.6-7.6 2.5 2.5-7.6 7.6zM9.3 4.2l2.5 2.5',
     expand: 'M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10',
@@ -37,6 +39,7 @@ const PATHS = {
     user: 'M8 7.8a2.6 2.6 0 1 0 0-5.2 2.6 2.6 0 0 0 0 5.2zM3 13.6a5 5 0 0 1 10 0',
     warning: 'M8 2.2 14.4 13.4H1.6zM8 6.3v3.2M8 11.5h.1',
     window: 'M7 3H2.5v10.5H13V9M9.5 2.5h4v4M13.5 2.5l-6 6',
+    wrench: 'M2.5 11.5 7 7a3.6 3.6 0 0 1 4.4-4.6L9.3 4.5l2.2 2.2 2.1-2.1A3.6 3.6 0 0 1 9 9l-4.5 4.5z',
     x: 'M4 4l8 8M12 4l-8 8',
 };
 
@@ -77,6 +80,8 @@ export function StateIcon({ resource }: { resource: Resource }) {
             return <Icon name="pause" tone="warn" />;
         case 'online':
             return <Icon name="node" tone="ok" />;
+        case 'maintenance':
+            return <Icon name="wrench" tone="warn" />;
         case 'available':
             return <Icon name="storage" tone="off" />;
         default:

@@ -1,6 +1,7 @@
 // The one menu of the page. A button or a right click opens it.
 import { signal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { t } from '../words/common';
 import { Icon, type IconName } from './icon';
 
 export interface MenuItem {
@@ -10,6 +11,10 @@ export interface MenuItem {
     /** Disables the item and tells why. */
     refusal?: string;
     destroys?: boolean;
+    /** A line divides items of different groups. */
+    group?: number;
+    /** Makes the item a tick box. The menu stays open when it is chosen. */
+    checked?: () => boolean;
 }
 
 const MARGIN = 8;
@@ -79,27 +84,40 @@ export function MenuHost() {
     };
     const choose = (item: MenuItem) => {
         if (item.refusal) return;
-        close();
+        if (!item.checked) close();
         item.run();
     };
     if (!menu) return null;
     return (
-        <div class="menu" popover="manual" role="menu" ref={element} onKeyDown={onKeyDown}>
-            {menu.items.map((item) => (
-                <button
-                    type="button"
-                    role="menuitem"
-                    class={item.destroys ? 'bad' : ''}
-                    aria-disabled={item.refusal ? true : undefined}
-                    onClick={() => choose(item)}
-                >
-                    <Icon name={item.icon} />
-                    <span>
-                        {item.label}
-                        {item.refusal && <small>{item.refusal}</small>}
-                    </span>
-                </button>
-            ))}
-        </div>
+        <section class="menu-region" aria-label={t('actions')}>
+            {' '}
+            <div class="menu" popover="manual" role="menu" ref={element} onKeyDown={onKeyDown}>
+                {menu.items.map((item, index) => (
+                    <>
+                        {index > 0 && item.group !== menu.items[index - 1].group && <hr />}
+                        <MenuButton item={item} choose={choose} />
+                    </>
+                ))}
+            </div>
+        </section>
+    );
+}
+
+function MenuButton({ item, choose }: { item: MenuItem; choose: (item: MenuItem) => void }) {
+    return (
+        <button
+            type="button"
+            role={item.checked ? 'menuitemcheckbox' : 'menuitem'}
+            class={item.destroys ? 'bad' : ''}
+            aria-checked={item.checked?.()}
+            aria-disabled={item.refusal ? true : undefined}
+            onClick={() => choose(item)}
+        >
+            <Icon name={item.icon} />
+            <span>
+                {item.label}
+                {item.refusal && <small>{item.refusal}</small>}
+            </span>
+        </button>
     );
 }

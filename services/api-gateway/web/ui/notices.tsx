@@ -13,6 +13,8 @@ export interface NoticeOptions {
     undo?: () => void;
     retry?: () => void;
     failed?: boolean;
+    /** The work has ended with warnings. */
+    warned?: boolean;
     details?: string[];
 }
 
@@ -32,12 +34,17 @@ function dismiss(id: number): void {
 export function notify(text: string, options: NoticeOptions = {}): () => void {
     const id = ++lastId;
     notices.value = [...notices.peek(), { id, text, ...options }].slice(-MAX_NOTICES);
-    if (!options.failed) setTimeout(() => dismiss(id), SHOWN_MS);
+    if (!options.failed && !options.warned) setTimeout(() => dismiss(id), SHOWN_MS);
     return () => dismiss(id);
 }
 
 export function notifyError(error: unknown, label?: string, link?: string): void {
     notify(label ? `${label}: ${describeError(error)}` : describeError(error), { failed: true, link });
+}
+
+/** After an upgrade, an old page asks for files that are gone. */
+export function notifyStalePage(): void {
+    notify(t('stalePage'), { failed: true, retry: () => location.reload() });
 }
 
 function NoticeBox({ notice }: { notice: Notice }) {
@@ -47,7 +54,7 @@ function NoticeBox({ notice }: { notice: Notice }) {
     };
     return (
         <div class={`notice ${notice.failed ? 'failed' : ''}`}>
-            {notice.failed && <Icon name="warning" />}
+            {(notice.failed || notice.warned) && <Icon name="warning" />}
             <div class="grow">
                 {notice.text}
                 {notice.details && (

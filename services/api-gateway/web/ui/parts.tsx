@@ -3,7 +3,6 @@ import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { describeError } from '../app/api';
 import type { Loading } from '../app/use-api';
-import { splitTags } from '../core/resource';
 import { t } from '../words/common';
 import { Button } from './button';
 import { HelpLink } from './help';
@@ -82,15 +81,7 @@ export function Meter({ share, children }: { share: number } & Children) {
     );
 }
 
-export function Tags({ tags }: { tags: string }) {
-    return (
-        <>
-            {splitTags(tags).map((tag) => (
-                <span class="tag">{tag}</span>
-            ))}
-        </>
-    );
-}
+export { Tags } from './tags';
 
 /** Says what would be here. The children offer the action that makes it. */
 export function Empty({ title, text, children }: { title: string; text?: string } & Children) {

@@ -1,18 +1,29 @@
 // Shows tasks.
+import { request } from '../app/api';
 import { findGuest } from '../app/resources';
 import { outcomeOf, placeOfTask, type Task } from '../core/task';
 import { t as common } from '../words/common';
 import { formatDuration, formatTime } from '../words/format';
 import { t } from '../words/tasks';
+import { confirm } from './dialog';
 import { Icon, Spinner } from './icon';
+import { notifyError } from './notices';
 import { Table, type Column } from './parts';
 
 /** Returns a name such as "Start · web (100)". */
 export function describeTask({ type, id }: Task): string {
     const action = type.endsWith('-cleanup') ? 'cleanup' : type.replace(/^(qm|vz)(?!igrate|dump)/, '');
-    const name = t.known(action) === action ? type : t.known(action);
+    const name = [type, action].map(t.known).find((text) => text !== type && text !== action) ?? type;
     const guest = id && findGuest(id);
     return id ? `${name} · ${guest ? `${guest.name} (${id})` : id}` : name;
+}
+
+export async function stopTask(task: Task): Promise<void> {
+    const title = t('stopQuestion', { task: describeTask(task) });
+    if (!(await confirm({ title, text: t('stopLoss'), verb: t('stopTask') }))) return;
+    await request('DELETE /nodes/{node}/tasks/{upid}', { node: task.node, upid: task.upid }).catch(
+        notifyError,
+    );
 }
 
 export function TaskIcon({ status }: { status?: string }) {

@@ -16,6 +16,7 @@ export function ResourceLink({ resource }: { resource: Resource }) {
 }
 
 export function CpuMeter({ resource }: { resource: Resource }) {
+    if (resource.type === 'node' && !resource.maxcpu) return null; // the user may not see its figures
     return <Meter share={resource.cpu}>{formatPercent(resource.cpu, 1)}</Meter>;
 }
 

@@ -41,6 +41,7 @@ export const t = words(
         backUp: 'Back up',
         prune: 'Prune older backups',
         noStorage: 'No storage of this node accepts backups.',
+        jobGone: 'The job no longer exists.',
     },
     {
         jobs: '백업 작업',
@@ -80,5 +81,6 @@ export const t = words(
         backUp: '백업',
         prune: '오래된 백업 정리',
         noStorage: '이 노드에는 백업을 저장할 스토리지가 없습니다.',
+        jobGone: '작업이 더 이상 존재하지 않습니다.',
     },
 );

@@ -63,6 +63,9 @@ export const t = words(
         stalePage: 'This part of the page could not be loaded. Atoll may have been upgraded.',
         reloadPage: 'Reload the page',
         notFound: 'This page does not exist',
+        taskWarned: '{label}: ended with warnings',
+        maintenance: 'maintenance',
+        ago: '{time} ago',
     },
     {
         actions: '작업 메뉴',
@@ -125,5 +128,8 @@ export const t = words(
         stalePage: '페이지의 이 부분을 불러오지 못했습니다. Atoll이 업그레이드되었을 수 있습니다.',
         reloadPage: '페이지 새로 고침',
         notFound: '페이지가 없습니다',
+        taskWarned: '{label}: 경고와 함께 종료됨',
+        maintenance: '유지 보수',
+        ago: '{time} 전',
     },
 );

@@ -37,3 +37,9 @@ export function formatTime(seconds: number): string {
     const dateStyle = time.toDateString() === new Date().toDateString() ? undefined : 'medium';
     return time.toLocaleString(language.value, { dateStyle, timeStyle: 'medium', hourCycle: 'h23' });
 }
+
+/** Formats how long ago a time in seconds since 1970 was, such as "3 d ago". */
+export function formatAge(seconds: number): string {
+    const [[count, unit]] = splitDuration(Math.max(60, Date.now() / 1000 - seconds));
+    return t('ago', { time: t(unit, { count }) });
+}

@@ -42,6 +42,11 @@ export const t = words(
         keySelect: 'Select the row',
         keyOpen: 'Open the row',
         keyClose: 'Close, or clear the selection',
+        myGuests: 'My guests',
+        ownCounts: 'Running: {running} of {guests}',
+        consent: 'Terms of use',
+        agree: 'I agree',
+        keyRange: 'Select the rows on the way',
     },
     {
         welcome: 'Atoll에 로그인',
@@ -83,5 +88,10 @@ export const t = words(
         keySelect: '행 선택',
         keyOpen: '행 열기',
         keyClose: '닫기 또는 선택 해제',
+        myGuests: '내 게스트',
+        ownCounts: '{guests}개 중 {running}개 실행 중',
+        consent: '이용 조건',
+        agree: '동의합니다',
+        keyRange: '지나가는 행 선택',
     },
 );

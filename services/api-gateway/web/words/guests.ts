@@ -3,7 +3,7 @@ import { words } from './words';
 
 export const t = words(
     {
-        filter: 'Filter: name, ID, tag:, node:, status:',
+        filter: 'Filter: name, ID, address, tag:, node:, status:',
         filterHint: 'All words must match. Narrow one field with node:, tag:, status:, type: or pool:.',
         shown: '{count} of {total}',
         selection: 'Selection',
@@ -15,9 +15,20 @@ export const t = words(
         showAll: 'Show all guests',
         noGuests: 'There are no guests yet',
         noGuestsHint: 'The virtual machines and containers that you may see appear here.',
+        qemu: 'VM',
+        lxc: 'Container',
+        pool: 'Pool',
+        disk: 'Disk',
+        diskUsed: '{used} of {total} used',
+        address: 'Address',
+        mac: 'MAC address',
+        lastBackup: 'Last backup',
+        noBackup: 'none',
+        columns: 'Columns',
+        usualColumns: 'Default columns',
     },
     {
-        filter: '필터: 이름, ID, tag:, node:, status:',
+        filter: '필터: 이름, ID, 주소, tag:, node:, status:',
         filterHint:
             '모든 단어가 일치해야 합니다. node:, tag:, status:, type:, pool:로 필드를 지정할 수 있습니다.',
         shown: '{total}개 중 {count}개',
@@ -30,5 +41,16 @@ export const t = words(
         showAll: '모든 게스트 보기',
         noGuests: '아직 게스트가 없습니다',
         noGuestsHint: '볼 권한이 있는 가상 머신과 컨테이너가 여기에 표시됩니다.',
+        qemu: 'VM',
+        lxc: '컨테이너',
+        pool: '풀',
+        disk: '디스크',
+        diskUsed: '{total} 중 {used} 사용',
+        address: '주소',
+        mac: 'MAC 주소',
+        lastBackup: '최근 백업',
+        noBackup: '없음',
+        columns: '열',
+        usualColumns: '기본 열',
     },
 );

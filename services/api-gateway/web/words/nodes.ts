@@ -61,6 +61,7 @@ export const t = words(
         clock: 'Clock',
         time: 'Time',
         timeZone: 'Time zone',
+        endMaintenance: 'End the maintenance',
     },
     {
         running: '{total}개 중 {count}개 실행 중',
@@ -123,5 +124,6 @@ export const t = words(
         clock: '시계',
         time: '시각',
         timeZone: '시간대',
+        endMaintenance: '유지 보수 끝내기',
     },
 );

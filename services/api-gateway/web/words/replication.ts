@@ -23,6 +23,7 @@ export const t = words(
         recoverNote: 'The guest moves to the target node. Changes since the last run are lost.',
         lostReplica: 'The replica on {node}',
         keptGuest: 'The guest and its disks',
+        notStarted: 'The run has not started yet. It stays scheduled.',
     },
     {
         replication: '복제',
@@ -45,5 +46,6 @@ export const t = words(
         recoverNote: '게스트가 대상 노드로 이동합니다. 마지막 실행 이후의 변경 사항은 사라집니다.',
         lostReplica: '{node}의 복제본',
         keptGuest: '게스트와 디스크',
+        notStarted: '실행이 아직 시작되지 않았습니다. 예약은 유지됩니다.',
     },
 );

@@ -1,0 +1,50 @@
+// Changes the power state of guests. It asks first wherever a guest stops serving.
+import type { Params } from '../core/request';
+import type { Guest } from '../core/resource';
+import { confirm } from '../ui/dialog';
+import { GuestNames } from '../ui/guest-names';
+import { t } from '../words/guest-actions';
+import { runOnServer, type BulkAction } from './guest-bulk';
+import { nameGuests, noteOverruled, requestGuest, runForGuests } from './guest-calls';
+
+export type Power = 'start' | 'resume' | 'shutdown' | 'reboot' | 'suspend' | 'hibernate' | 'reset' | 'stop';
+
+const CALLS: Partial<Record<Power, [string, Params]>> = {
+    hibernate: ['suspend', { todisk: true }],
+    stop: ['stop', { 'overrule-shutdown': true }],
+};
+
+/** The server pauses only VMs in bulk. Without force-stop=0 it would cut the power of a slow guest. */
+function bulkActionOf(verb: Power, guests: Guest[]): Pick<BulkAction, 'verb' | 'params'> | undefined {
+    if (verb === 'start') return { verb };
+    if (verb === 'shutdown') return { verb, params: { 'force-stop': false } };
+    if (verb === 'hibernate') return { verb: 'suspend', params: { 'to-disk': true } };
+    return verb === 'suspend' && guests.every(({ type }) => type === 'qemu') ? { verb } : undefined;
+}
+
+async function isWanted(verb: Power, guests: Guest[]): Promise<boolean> {
+    if (verb === 'start' || verb === 'resume') return true;
+    return confirm({
+        title: t('question', { label: t(verb), guests: nameGuests(guests) }),
+        verb: t(verb),
+        text: t(`${verb}Loss`),
+        fields: <GuestNames guests={guests} />,
+    });
+}
+
+export async function setPower(verb: Power, guests: Guest[]): Promise<void> {
+    if (!(await isWanted(verb, guests))) return;
+    if (verb === 'stop') noteOverruled(guests);
+    const label = t(verb);
+    const undo = verb === 'suspend' ? (done: Guest[]) => void setPower('resume', done) : undefined;
+    const bulk = guests.length > 1 && bulkActionOf(verb, guests);
+    const [command, params] = CALLS[verb] ?? [verb, {}];
+    if (bulk) await runOnServer({ label, undo, ...bulk }, guests);
+    else
+        await runForGuests(
+            label,
+            guests,
+            (guest) => requestGuest(guest, 'POST', `/status/${command}`, params),
+            undo,
+        );
+}

@@ -1,0 +1,24 @@
+// Reads progress and results from the logs of tasks.
+
+export interface Progress {
+    /** From 0 to 1. */
+    share: number;
+    detail: string;
+}
+
+/** Finds the progress in a line such as "downloaded 12 MiB of 40 MiB (30%)". */
+export function progressOfLine(line: string): Progress | undefined {
+    const percent = Number(/(\d+(?:\.\d+)?) ?%/.exec(line)?.[1]);
+    return percent <= 100 ? { share: percent / 100, detail: line.trim() } : undefined;
+}
+
+/** Returns the last word of a bulk task on each guest: "OK" or an error. A guest without one was left out. */
+export function resultsOfBulkLog(lines: string[]): Map<number, string> {
+    const results = new Map<number, string>();
+    for (const line of lines) {
+        const [, warning, vmid, text] = /^(WARN: )?(?:VM|CT) (\d+): (.*)/.exec(line) ?? [];
+        const isBegin = /^(start|stop|suspend|migrate to \S+)$/.test(text);
+        if (vmid && !isBegin) results.set(Number(vmid), warning ? 'OK' : text);
+    }
+    return results;
+}

@@ -1,0 +1,131 @@
+// Finds what the search offers: resources, actions on guests, places and tabs. It makes no request.
+import type { ComponentChildren } from 'preact';
+import { guestActions, guestMenu } from '../app/guest-actions';
+import { findGuest, resourcesOf } from '../app/resources';
+import { may, seesNodes } from '../app/rights';
+import { go } from '../app/router';
+import { searchResources } from '../core/filter';
+import { addressesOf, isGuest, placeOf, type Guest, type Resource } from '../core/resource';
+import { beginsWords, splitPhrase, wordsOf } from '../core/search';
+import { guestTabs } from '../places/guest-tabs';
+import { GuestIcons } from '../ui/guest-marks';
+import { Icon, StateIcon } from '../ui/icon';
+import { notify } from '../ui/notices';
+import { t as frame } from '../words/frame';
+import { t } from '../words/search';
+import { listDestinations, type Destination } from './search-places';
+
+const MAX_RESOURCES = 8;
+const MAX_OBJECTS = 4;
+const MAX_OTHERS = 8;
+
+export interface Hit {
+    icon: ComponentChildren;
+    label: string;
+    detail?: string;
+    run: () => void;
+}
+
+function resourceHit(resource: Resource): Hit {
+    const hit = { label: resource.name, run: () => go(placeOf(resource)) };
+    if (resource.type === 'pool') return { ...hit, icon: <Icon name="list" tone="off" />, detail: t('pool') };
+    const details = [
+        resource.vmid,
+        addressesOf(resource)[0],
+        resource.type !== 'node' && seesNodes() && resource.node,
+    ];
+    const icon = isGuest(resource) ? <GuestIcons guest={resource} /> : <StateIcon resource={resource} />;
+    return { ...hit, icon, detail: details.filter(Boolean).join(' · ') };
+}
+
+/** A user without Pool.Audit knows pools only from their guests. */
+function listPools(guests: Resource[]): Resource[] {
+    const pools = new Map(resourcesOf('pool').map((pool) => [pool.name, pool]));
+    for (const guest of guests) {
+        if (guest.pool && !pools.has(guest.pool))
+            pools.set(guest.pool, {
+                ...guest,
+                type: 'pool',
+                name: guest.pool,
+                vmid: 0,
+                tags: '',
+                ip: '',
+                mac: '',
+            });
+    }
+    return [...pools.values()];
+}
+
+function placeHit({ address, label, detail }: Destination): Hit {
+    return { icon: <Icon name="move" tone="off" />, label, detail, run: () => go(address) };
+}
+
+/** Returns the actions and the tabs of a guest that the words name. */
+function guestHits(guest: Guest, actions: string[], verb: string[]): Hit[] {
+    const detail = String(guest.vmid);
+    const items = guestMenu([guest], actions).map(({ icon, label, refusal, run }) => ({
+        icon: <Icon name={icon} />,
+        label: `${label}: ${guest.name}`,
+        detail,
+        run: refusal ? () => void notify(refusal) : run,
+    }));
+    const tabs = guestTabs
+        .filter(({ name, title }) => beginsWords(verb, `${name} ${title(guest)}`))
+        .filter(
+            ({ applies, needs }) =>
+                (applies?.(guest) ?? true) && (!needs || may(`/vms/${guest.vmid}`, needs)),
+        )
+        .map(({ name, title }) =>
+            placeHit({
+                address: `${placeOf(guest)}/${name}`,
+                label: `${guest.name} › ${title(guest)}`,
+                detail,
+            }),
+        );
+    return [...items, ...tabs];
+}
+
+/** The tab Console stands for its action, which fits only a running guest. */
+function actionsNamed(verb: string[]): string[] {
+    return guestActions
+        .filter(({ name, label }) => name !== 'console' && beginsWords(verb, `${name} ${label()}`))
+        .map(({ name }) => name);
+}
+
+/** "start web" and "web hardware". On the page of a guest, "start" is enough. */
+function phraseHits(words: string[], guests: Resource[]): Hit[] {
+    const shown = findGuest(/^\/guest\/(\d+)/.exec(location.pathname)?.[1] ?? '');
+    const hits = splitPhrase(words).flatMap(({ verb, object }) => {
+        const actions = actionsNamed(verb);
+        const named = searchResources(guests, object, Infinity) as Guest[];
+        const found: Hit[] = [];
+        if (
+            !actions.length &&
+            !named.slice(0, MAX_OBJECTS).some((guest) => guestHits(guest, [], verb).length)
+        )
+            return found;
+        // Many guests may match, and only a few be in a state that fits.
+        for (const guest of named) if (found.push(...guestHits(guest, actions, verb)) >= MAX_OBJECTS) break;
+        return found;
+    });
+    return shown ? [...hits, ...guestHits(shown, actionsNamed(words), words)] : hits;
+}
+
+export function findHits(text: string): Hit[] {
+    const words = wordsOf(text);
+    const guests = resourcesOf('qemu', 'lxc');
+    const others = [...resourcesOf('storage', seesNodes() ? 'node' : ''), ...listPools(guests)];
+    const places = listDestinations().filter(({ label, detail, terms }) =>
+        beginsWords(words, `${label} ${detail ?? ''} ${terms ?? ''}`),
+    );
+    return [
+        ...searchResources([...guests, ...others], text, MAX_RESOURCES).map(resourceHit),
+        ...phraseHits(words, guests).slice(0, MAX_OTHERS),
+        ...places.slice(0, MAX_OTHERS).map(placeHit),
+        {
+            icon: <Icon name="list" tone="off" />,
+            label: frame('searchGuests', { text }),
+            run: () => go(`/guests?q=${encodeURIComponent(text)}`),
+        },
+    ];
+}

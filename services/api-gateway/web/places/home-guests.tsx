@@ -1,0 +1,126 @@
+// The guests of a user who owns a few, as cards.
+import { guestMenu } from '../app/guest-actions';
+import { busyGuests } from '../app/guest-calls';
+import { resourcesOf, store } from '../app/resources';
+import { lacks } from '../app/rights';
+import { go } from '../app/router';
+import { sortResources } from '../core/filter';
+import { addressesOf, FEW_GUESTS, placeOf, stateOf, type Guest } from '../core/resource';
+import { Button } from '../ui/button';
+import { GuestIcons, GuestMarks } from '../ui/guest-marks';
+import { Menu } from '../ui/menu';
+import { NewGuestLink } from '../ui/new-guest-link';
+import { Empty, Facts, Tags } from '../ui/parts';
+import { BytesMeter, CpuMeter } from '../ui/usage';
+import { t as common } from '../words/common';
+import { formatBytes, formatDuration, formatNumber } from '../words/format';
+import { t as list } from '../words/guests';
+import { t } from '../words/home';
+
+function CardButtons({ guest }: { guest: Guest }) {
+    const [power] = guestMenu([guest], ['start', 'resume', 'shutdown']);
+    const named = (label: string) => `${label}: ${guest.name}`;
+    return (
+        <div class="row">
+            {power && (
+                <Button
+                    icon={power.icon}
+                    kind={power.name === 'shutdown' ? undefined : 'main'}
+                    label={named(power.label)}
+                    busy={busyGuests.value.has(guest.id)}
+                    refusal={power.refusal}
+                    onClick={power.run}
+                >
+                    {power.label}
+                </Button>
+            )}
+            {!guest.template && (
+                <Button
+                    icon="terminal"
+                    kind={power?.name === 'shutdown' ? 'main' : undefined}
+                    label={named(common('console'))}
+                    refusal={lacks(`/vms/${guest.vmid}`, 'VM.Console')}
+                    onClick={() => go(`${placeOf(guest)}/console`)}
+                >
+                    {common('console')}
+                </Button>
+            )}
+            <span class="grow" />
+            <Menu label={named(common('actions'))} items={() => guestMenu([guest])} />
+        </div>
+    );
+}
+
+function GuestCard({ id }: { id: string }) {
+    const guest = store.get(id) as Guest | undefined;
+    if (!guest) return null;
+    const runs = stateOf(guest) === 'running';
+    const state = [
+        list(guest.type),
+        guest.vmid,
+        common.known(stateOf(guest)),
+        runs && formatDuration(guest.uptime),
+    ];
+    return (
+        <section class="card guest-card">
+            <header>
+                <h2>
+                    <a class="name" href={placeOf(guest)}>
+                        <GuestIcons guest={guest} />
+                        <span class="ellipsis">{guest.name}</span>
+                    </a>
+                </h2>
+                <GuestMarks guest={guest} />
+            </header>
+            <p class="muted">
+                {state.filter(Boolean).join(' · ')} <Tags tags={guest.tags} />
+            </p>
+            <Facts
+                facts={[
+                    [
+                        common('cpu'),
+                        runs ? <CpuMeter resource={guest} /> : t('cores', { count: guest.maxcpu }),
+                    ],
+                    [
+                        common('memory'),
+                        runs ? (
+                            <BytesMeter used={guest.mem} total={guest.maxmem} />
+                        ) : (
+                            formatBytes(guest.maxmem)
+                        ),
+                    ],
+                    [list('disk'), guest.maxdisk > 0 && formatBytes(guest.maxdisk)],
+                    [list('address'), addressesOf(guest)[0]],
+                ]}
+            />
+            <CardButtons guest={guest} />
+        </section>
+    );
+}
+
+export function OwnGuests() {
+    const byName = sortResources(resourcesOf('qemu', 'lxc'), 'name');
+    const guests = [
+        ...byName.filter(({ template }) => !template),
+        ...byName.filter(({ template }) => template),
+    ];
+    if (!guests.length) {
+        return (
+            <Empty title={t('noGuests')} text={t('noGuestsHint')}>
+                <NewGuestLink />
+            </Empty>
+        );
+    }
+    return (
+        <div class="page">
+            <div class="guest-cards">
+                {guests.slice(0, FEW_GUESTS).map(({ id }) => (
+                    <GuestCard key={id} id={id} />
+                ))}
+            </div>
+            {guests.length > FEW_GUESTS && (
+                <a href="/guests">{t('allGuests', { count: formatNumber(guests.length) })}</a>
+            )}
+        </div>
+    );
+}

@@ -1,0 +1,24 @@
+// The first place: the datacenter with its notes, or the own guests of a user who sees no nodes.
+import './home.css';
+import { clusterNotes } from '../app/cluster-options';
+import { seesNodes } from '../app/rights';
+import { Card } from '../ui/parts';
+import { t } from '../words/home';
+import Datacenter from './datacenter';
+import { OwnGuests } from './home-guests';
+
+export default function Home() {
+    if (!seesNodes()) return <OwnGuests />;
+    return (
+        <>
+            <Datacenter />
+            {clusterNotes.value && (
+                <div class="page cluster-notes">
+                    <Card title={t('notes')}>
+                        <p>{clusterNotes.value}</p>
+                    </Card>
+                </div>
+            )}
+        </>
+    );
+}

@@ -1,0 +1,22 @@
+// Runs a replication job now, and waits for the end of that run.
+import { call } from '../app/api';
+import { t } from '../words/replication';
+
+const POLL_MS = 1000;
+const MAX_IDLE_POLLS = 120;
+
+/** Throws if the run fails. */
+export async function replicateNow(job: { node: string; id: string }): Promise<void> {
+    const read = () => call('GET /nodes/{node}/replication/{id}/status', job);
+    const before = await read();
+    await call('POST /nodes/{node}/replication/{id}/schedule_now', job);
+    for (let idlePolls = 0; idlePolls < MAX_IDLE_POLLS;) {
+        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        const { state, last_try: began, fail_count: failures, error } = await read();
+        if (state === 'running') continue;
+        if (began === before.last_try && failures === before.fail_count) idlePolls++;
+        else if (error) throw new Error(error);
+        else return;
+    }
+    throw new Error(t('notStarted'));
+}
