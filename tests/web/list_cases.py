@@ -31,7 +31,8 @@ class Lists(GuestCase):
         page.find(f"{ROW} .maxdisk", "2.0 GiB")
         for where in (ROW, ".tree"):
             page.find(f"{where} .mark", "locked: backup")
-        leased = page.wait("a lease", lambda: [row["inet"] for row in self.env.rest.get(self.env.path("lxc", 7300, "interfaces"))
+        interfaces = self.env.path("lxc", 7300, "interfaces")
+        leased = page.wait("a lease", lambda: [row["inet"] for row in self.env.rest.get(interfaces)
                                                if row["name"] == "eth0" and "inet" in row])
         page.find(f"{ROW} .ip", leased[0].split("/")[0])
         page.click("[aria-label=list-proxy]")

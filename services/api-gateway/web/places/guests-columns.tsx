@@ -86,9 +86,9 @@ export const shownColumns = computed(() => {
     return COLUMNS.filter(({ name }) => names.includes(name));
 });
 
-/** Such columns may be wider than the window. */
-export function hasOwnColumns(): boolean {
-    return chosen.value !== null;
+/** The default columns fit only a wide window. */
+export function mayOverflow(): boolean {
+    return chosen.value !== null || narrow.value;
 }
 
 /** The style variables that give all rows their columns. */

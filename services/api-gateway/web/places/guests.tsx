@@ -19,7 +19,7 @@ import { rowHeight, Rows } from '../ui/rows';
 import { t as common } from '../words/common';
 import { formatNumber } from '../words/format';
 import { t } from '../words/guests';
-import { columnMenu, columnStyle, hasOwnColumns, shownColumns } from './guests-columns';
+import { columnMenu, columnStyle, mayOverflow, shownColumns } from './guests-columns';
 
 const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
@@ -264,7 +264,7 @@ export default function Guests() {
                 </span>
                 <SelectionBar />
             </div>
-            <div class={hasOwnColumns() ? 'guests own-columns' : 'guests'} style={columnStyle()} ref={list}>
+            <div class={mayOverflow() ? 'guests overflows' : 'guests'} style={columnStyle()} ref={list}>
                 {ids.length ? (
                     <Rows
                         name="guests"
