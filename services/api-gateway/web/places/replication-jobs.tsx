@@ -11,6 +11,7 @@ import { t as common } from '../words/common';
 import { formatTime } from '../words/format';
 import { t } from '../words/replication';
 import { t as sections } from '../words/sections';
+import { replicateNow } from './replication-run';
 
 const JOB = '/nodes/{node}/replication/{id}';
 const LOG_REFRESH_MS = 2000;
@@ -62,7 +63,11 @@ function actions(): RowAction[] {
             name: 'run',
             icon: 'play',
             label: t('runNow'),
-            form: (row) => ({ method: `POST ${JOB}/schedule_now`, fixed: addressOf(row) }),
+            form: (row) => ({
+                method: `POST ${JOB}/schedule_now`,
+                fixed: addressOf(row),
+                send: () => replicateNow(addressOf(row)),
+            }),
         },
         { name: 'log', icon: 'list', label: t('log'), view: (row) => <Log row={row} /> },
         {

@@ -47,6 +47,7 @@ export const t = words(
         automatic: 'Automatic',
         retentionOfStorage: 'As the storage says',
         scheduleHelp: 'Choose one, or type your own, such as sat 03:30.',
+        jobGone: 'The job no longer exists.',
     },
     {
         jobs: '백업 작업',
@@ -92,5 +93,6 @@ export const t = words(
         automatic: '자동',
         retentionOfStorage: '스토리지 설정을 따름',
         scheduleHelp: '목록에서 고르거나 sat 03:30처럼 직접 입력하십시오.',
+        jobGone: '작업이 더 이상 존재하지 않습니다.',
     },
 );

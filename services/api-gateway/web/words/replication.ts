@@ -24,6 +24,7 @@ export const t = words(
         lostReplica: 'The replica on {node}',
         keptGuest: 'The guest and its disks',
         needsNode: 'Replication needs a second node.',
+        notStarted: 'The run has not started yet. It stays scheduled.',
     },
     {
         replication: '복제',
@@ -47,5 +48,6 @@ export const t = words(
         lostReplica: '{node}의 복제본',
         keptGuest: '게스트와 디스크',
         needsNode: '복제에는 두 번째 노드가 필요합니다.',
+        notStarted: '실행이 아직 시작되지 않았습니다. 예약은 유지됩니다.',
     },
 );
