@@ -14,7 +14,8 @@ class FormCase(BrowserCase):
 
     def make_container(self, vmid: int, **settings: Any) -> None:
         rest, template = self.env.rest, f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"
-        rest.wait(rest.post(self.env.path("lxc"), vmid=vmid, ostemplate=template, ostype="unmanaged", unprivileged=1, **settings))
+        rest.wait(rest.post(self.env.path("lxc"), vmid=vmid, ostemplate=template, ostype="unmanaged", unprivileged=1,
+                            **settings))
         self.addCleanup(self.destroy, "lxc", vmid)
 
     def destroy(self, kind: str, vmid: int) -> None:

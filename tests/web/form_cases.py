@@ -152,7 +152,7 @@ class Hardware(FormCase):
         page.open("/guest/7413/hardware?edit=memory")
         page.fill("[name=memory]", "128")
         self.submit()
-        self.assertRegex(page.find("[data-name=memory]", "After the next start").text, r"64.0 MiB\s+After the next start: 128 MiB")
+        self.assertIn("64.0 MiB", page.find("[data-name=memory]", "After the next start: 128 MiB").text)
         self.act_on("Disk (sata0)", "Detach")
         page.find("[data-name=sata0]", "The next start removes it")
         page.inspect("hardware-pending")

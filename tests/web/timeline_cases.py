@@ -16,7 +16,8 @@ Ask **Anna**, or see https://wiki.example/shop and [this](javascript:alert(1)). 
 
 class BackupCase(FormCase):
     def add_backup_storage(self, name: str) -> None:
-        self.env.rest.post("/storage", storage=name, type="dir", path=pathlib.Path(self.env.node.state_dir, name), content="backup")
+        folder = pathlib.Path(self.env.node.state_dir, name)
+        self.env.rest.post("/storage", storage=name, type="dir", path=folder, content="backup")
         self.addCleanup(self.env.rest.delete, f"/storage/{name}")
 
 
@@ -53,7 +54,8 @@ class Timeline(BackupCase):
         page.find("[data-id=current]", "based on installed")
         self.assertNotIn("cores", self.config(7450))
         page.find(".timeline-backup", "before the update")
-        self.assertEqual([name.text for name in page.all(".timeline li:not(.timeline-backup) b")], ["Now", "updated", "installed"])
+        tree = page.all(".timeline li:not(.timeline-backup) b")
+        self.assertEqual([name.text for name in tree], ["Now", "updated", "installed"])
         self.assertEqual(len({dot.location["x"] for dot in page.all(".timeline-lanes i")}), 2)
         page.inspect("timeline")
         self.act_on("updated", "Delete")

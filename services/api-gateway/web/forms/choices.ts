@@ -1,6 +1,6 @@
 // Suggests values for a parameter by its format: nodes, pools, groups, bridges and so on.
 import { call, request } from '../app/api';
-import { resourcesOf } from '../app/resources';
+import { findGuest, resourcesOf } from '../app/resources';
 import { language } from '../app/settings';
 import { useLoad } from '../app/use-api';
 import type { Choice } from '../core/choice';
@@ -82,7 +82,18 @@ async function tokens(): Promise<string[]> {
     return users.flatMap((user) => (user.tokens ?? []).map((token) => `${user.userid}!${token.tokenid}`));
 }
 
+/** Shows a resource of HA such as "vm:100" by the name of its guest. */
+export function nameOfResource(sid: string): string {
+    const guest = findGuest(sid.replace(/.*:/, ''));
+    return guest ? `${guest.name} (${guest.vmid})` : sid;
+}
+
 const haResources = guests((type, vmid) => `${type === 'qemu' ? 'vm' : 'ct'}:${vmid}`);
+
+async function managedGuests(): Promise<Choice[]> {
+    const resources = await call('GET /cluster/ha/resources', {});
+    return resources.map(({ sid = '' }) => ({ value: sid, label: nameOfResource(sid) }));
+}
 
 const SCHEDULES = ['*/15', 'hourly', '02:00', '21:00', 'mon..fri 22:00', 'sun 01:00', 'monthly'];
 
@@ -97,7 +108,7 @@ const SOURCES = new Map<string, Source>([
     ['pve-storage-id-list', () => storageNames()],
     ['pve-storage-content-list', () => CONTENT_TYPES.map((value) => ({ value, label: t.known(value) }))],
     ['pve-vmid-list', guests((_, vmid) => String(vmid))],
-    ['pve-ha-resource-id-list', column('GET /cluster/ha/resources', 'sid')],
+    ['pve-ha-resource-id-list', managedGuests],
     ['pve-groupid-list', column('GET /access/groups', 'groupid')],
     ['pve-roleid-list', column('GET /access/roles', 'roleid')],
     ['pve-userid-list', column('GET /access/users', 'userid')],

@@ -47,7 +47,7 @@ export function describeMemory(guest: Guest, { memory, balloon, swap }: Values):
     return line(
         formatBytes(memoryBytes(memory)),
         balloon === '0' && t('noBalloon'),
-        Number(balloon) > 0 && t('atLeast', { size: formatBytes(memoryBytes(balloon)) }),
+        Number(balloon) > 0 && t('minimum', { size: formatBytes(memoryBytes(balloon)) }),
         guest.type === 'lxc' && t('swap', { size: formatBytes(memoryBytes(swap)) }),
     );
 }

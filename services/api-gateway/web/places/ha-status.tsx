@@ -36,12 +36,6 @@ const refusal = () => lacks('/', 'Sys.Console');
 const toneOf = (state = '') =>
     /^(error|fence|recovery)/.test(state) ? 'bad' : state === 'started' ? 'ok' : '';
 
-/** Shows a resource such as "vm:100" by the name of its guest. */
-export function nameOfResource(sid: string): string {
-    const guest = findGuest(sid.replace(/.*:/, ''));
-    return guest ? `${guest.name} (${guest.vmid})` : sid;
-}
-
 function Guests({ rows }: { rows: Rows }) {
     const name = ({ sid = '' }) => {
         const guest = findGuest(sid.slice(3));

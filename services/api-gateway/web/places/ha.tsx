@@ -2,7 +2,7 @@
 import { query } from '../app/router';
 import { splitList, toText } from '../core/schema';
 import { Answer } from '../forms/answer';
-import { nodeNames } from '../forms/choices';
+import { nameOfResource, nodeNames } from '../forms/choices';
 import { useFreshApi, type Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
@@ -14,7 +14,7 @@ import { t as common } from '../words/common';
 import { t as ha } from '../words/ha';
 import { t } from '../words/sections';
 import { NodePriorities } from './ha-nodes-input';
-import { HaStatus, nameOfResource } from './ha-status';
+import { HaStatus } from './ha-status';
 import type { PlaceProps } from './places';
 
 const NEEDS: [string, string] = ['/', 'Sys.Console'];

@@ -14,11 +14,13 @@ export const hints: Record<string, string[]> = {
     ],
     ipconfig: [],
     'moves-per-hour': [],
+    'prune-schedule': ['It needs a retention.', '보존 설정이 필요합니다.'],
     'snapshot-schedule': [],
     startup: [
         'A lower number starts earlier and stops later.',
         '번호가 작을수록 먼저 시작하고 나중에 중지합니다.',
     ],
+    strict: ['The guests never run on other nodes.', '게스트가 다른 노드에서는 실행되지 않습니다.'],
     type: [],
     userid: ['With the realm, such as anna@pve.', '영역을 포함합니다. 예: anna@pve.'],
 };

@@ -145,6 +145,7 @@ export const valueWords: Record<string, Record<string, string[]>> = {
         off: ['None', '없음'], metadata: ['Metadata', '메타데이터'],
         falloc: ['Reserve the space', '공간 예약'], full: ['Write zeros', '0으로 채우기'],
     },
+    'prune-schedule': { '': ['Never', '안 함'] },
     proto: { udp: ['UDP'], tcp: ['TCP'] },
     rate: { '': ['No limit', '제한 없음'] },
     rebalance: {
@@ -189,6 +190,7 @@ export const valueWords: Record<string, Record<string, string[]>> = {
         bridge: ['Bridge', '브리지'], eth: ['Network card', '네트워크 카드'],
     },
     vcpus: { '0': ['All', '모두'] },
+    'verify-schedule': { '': ['Never', '안 함'] },
     'vga.type': {
         std: ['Standard VGA', '표준 VGA'], cirrus: ['Cirrus Logic'], qxl: ['SPICE'],
         qxl2: ['SPICE, 2 monitors', 'SPICE, 모니터 2대'],
