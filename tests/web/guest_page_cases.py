@@ -3,16 +3,13 @@ import os
 import shlex
 from typing import Any
 
-from support.browser import BrowserCase
 from support.deploy import guests
+from support.forms import FormCase
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 
 
-class GuestCase(BrowserCase):
-    def config(self, vmid: int, kind: str = "qemu") -> dict[str, Any]:
-        return self.env.rest.get(self.env.path(kind, vmid, "config"))
-
+class GuestCase(FormCase):
     def vmids(self) -> list[int]:
         return [int(row["vmid"]) for kind in ("qemu", "lxc") for row in self.env.rest.get(self.env.path(kind))]
 
@@ -20,15 +17,6 @@ class GuestCase(BrowserCase):
         self.env.rest.wait(self.env.rest.post(self.env.path("qemu"), vmid=vmid, name=f"vm{vmid}", memory=32, **settings))
         self.page.open(f"/guest/{vmid}")
         self.page.find("h1", f"vm{vmid}")
-
-    def submit(self, verb: str = "Save") -> None:
-        """Sends the open form and waits until it has closed."""
-        self.page.press(verb, "form")
-        self.page.gone("#content form")
-
-    def act_on(self, row: str, action: str) -> None:
-        self.page.press(f"Actions for {row}")
-        self.page.press(action)
 
     def delete_shown_guest(self, name: str) -> None:
         self.page.press("More", ".head")
