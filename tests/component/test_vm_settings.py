@@ -98,6 +98,15 @@ class Settings(unittest.TestCase):
             self.task("qemu", vmid, "config", **{name: remedy[1]})
             self.task("qemu", vmid, "status/start")
 
+    def test_a_change_without_a_task_id_checks_the_models_too(self) -> None:
+        vmid, _ = self.create()
+        path = self.env.path("qemu", vmid, "config")
+        self.rest.put(path, ostype="win11")
+        self.assertRegex(self.rest.get(path)["machine"], r"^pc-i440fx-\d")
+        headers = {"Content-Type": "application/json", "Authorization": "PVEAPIToken=" + self.env.token}
+        *_, body = self.rest.raw("PUT", path, '{"machine": "pc-q35-99.0"}', headers)
+        self.assertIn(b"lacks pc-q35-99.0", body)
+
     def test_versioned_models_and_extra_devices_start(self) -> None:
         for machine in ("pc", "q35"):
             vmid, _ = self.create(cpu="Skylake-Server-v4,flags=+nested-virt", machine=machine, start=1,

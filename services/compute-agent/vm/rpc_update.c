@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
+#include "core/vm/domxml.h"
 #include "core/vm/request.h"
 #include "core/vm/update.h"
 #include "guest/file_warnings.h"
@@ -96,6 +97,13 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
     return compute_update(ret_file, &change, ret_plan, errors, err);
 }
 
+/* The worker asks QEMU whether it has these, and fixes the machine version of Windows. */
+static bool names_models(const Atoll__Qemu__V1__Config *set)
+{
+    const char *cpu = set->cpu != NULL ? set->cpu->cputype : NULL;
+    return set->machine != NULL || compute_is_windows(set) || (cpu != NULL && !compute_cpu_is_generic(cpu));
+}
+
 /* Only a worker touches volumes, and only a worker knows which devices a running guest has. */
 static bool needs_worker(const struct update *update, const struct compute_update_plan *plan)
 {
@@ -103,7 +111,7 @@ static bool needs_worker(const struct update *update, const struct compute_updat
     bool devices =
         update->revert != NULL || (set != NULL && set->n_net + set->n_scsi + set->n_virtio + set->n_usb > 0);
     return plan->hot_count > 0 || plan->freed_count > 0 || compute_has_new_volumes(set) ||
-           !update->qemu->known ||
+           !update->qemu->known || (set != NULL && names_models(set)) ||
            (devices && compute_vm_state(update->qemu, update->vmid) != COMPUTE_STOPPED);
 }
 
