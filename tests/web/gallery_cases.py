@@ -74,12 +74,12 @@ class Gallery(BrowserCase):
         page, content = self.page, b"an installer"
         self.server.files["/get/1"] = lambda request: request.answer(200, content, {"Content-Disposition": "attachment; filename=os.iso"})
         page.go("/storage/local/iso")
-        page.press("Download from URL")
+        page.press("Download from a URL")
         page.fill("[name=url]", f"{self.server.url}/get/1")
         page.fill("[name=checksum]", hashlib.sha512(content).hexdigest())
         page.find(".note", "The server has the file: 12")
         page.inspect("download")
-        page.press("Download from URL", ".side-panel")
+        page.press("Download from a URL", ".side-panel")
         page.find("td", "os.iso")
         self.free("local:iso/os.iso")
 

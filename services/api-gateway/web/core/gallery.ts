@@ -64,6 +64,13 @@ export function splitCompression(name: string, content: string): { filename: str
 }
 
 export function algorithmOf(checksum: string): string {
-    const names: Record<number, string> = { 32: 'md5', 40: 'sha1', 56: 'sha224', 64: 'sha256', 96: 'sha384', 128: 'sha512' };
+    const names: Record<number, string> = {
+        32: 'md5',
+        40: 'sha1',
+        56: 'sha224',
+        64: 'sha256',
+        96: 'sha384',
+        128: 'sha512',
+    };
     return checksum.trim() ? (names[checksum.trim().length] ?? 'sha256') : '';
 }

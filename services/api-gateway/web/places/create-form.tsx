@@ -45,7 +45,8 @@ const isWindows = (values: Values) => values.preset?.startsWith('windows') ?? fa
 
 function propose(facts: Facts, edits: Values): Values {
     const { kind, stock, imageKind } = facts;
-    const windowsIso = facts.preset === 'windows-11' && stock.isos.find((iso) => presetOfIso(iso) === facts.preset);
+    const windowsIso =
+        facts.preset === 'windows-11' && stock.isos.find((iso) => presetOfIso(iso) === facts.preset);
     const image = facts.image || windowsIso || '';
     const ofImage = imageKind === 'iso' ? presetOfIso(image) : facts.listed?.preset;
     const presets = facts.presets.filter(({ type }) => type === kind);
@@ -81,9 +82,19 @@ function groupsOf(facts: Facts): FormGroup[] {
             { title: t('size'), names: size },
         ];
     }
-    const general = { title: t('general'), names: [nameInput(facts), ...(facts.imageKind === 'oci' ? ['image'] : [])] };
-    const login = { title: t('login'), names: [keyInput(facts), ...(facts.kind === 'ct' ? ['password'] : [])] };
-    return [general, { title: t('size'), names: [...size, 'bridge'] }, ...(facts.imageKind === 'oci' ? [] : [login])];
+    const general = {
+        title: t('general'),
+        names: [nameInput(facts), ...(facts.imageKind === 'oci' ? ['image'] : [])],
+    };
+    const login = {
+        title: t('login'),
+        names: [keyInput(facts), ...(facts.kind === 'ct' ? ['password'] : [])],
+    };
+    return [
+        general,
+        { title: t('size'), names: [...size, 'bridge'] },
+        ...(facts.imageKind === 'oci' ? [] : [login]),
+    ];
 }
 
 function absentOf(facts: Facts, values: Values): string[] {
@@ -102,12 +113,26 @@ function driverNote({ stock: { node, images } }: Facts, values: Values): FormNot
 }
 
 function notesOf(facts: Facts, values: Values): (FormNote | false)[] {
-    const upload = (label: string, content: string) => ({ label, run: () => openPanel({ action: 'upload', for: content }) });
-    const ownImage = facts.kind === 'vm' ? upload(t('uploadDisk'), 'import') : upload(t('uploadTemplate'), 'vztmpl');
+    const upload = (label: string, content: string) => ({
+        label,
+        run: () => openPanel({ action: 'upload', for: content }),
+    });
+    const ownImage =
+        facts.kind === 'vm' ? upload(t('uploadDisk'), 'import') : upload(t('uploadTemplate'), 'vztmpl');
     const about = t.known(`preset ${values.preset}`);
     return [
-        facts.offline !== undefined && { tone: 'bad', text: t('offline', { reason: describeError(facts.offline) }), cure: ownImage },
-        isWindows(values) && !values.image && { tone: 'bad', blocks: true, text: t('needsIso'), cure: upload(t('uploadIso'), 'iso') },
+        facts.offline !== undefined && {
+            tone: 'bad',
+            text: t('offline', { reason: describeError(facts.offline) }),
+            cure: ownImage,
+        },
+        isWindows(values) &&
+            !values.image && {
+                tone: 'bad',
+                blocks: true,
+                text: t('needsIso'),
+                cure: upload(t('uploadIso'), 'iso'),
+            },
         isWindows(values) && driverNote(facts, values),
         !about.startsWith('preset ') && { tone: 'info', text: about },
     ];
@@ -117,14 +142,21 @@ function notesOf(facts: Facts, values: Values): (FormNote | false)[] {
 async function launch(facts: Facts, method: string, params: Values): Promise<void> {
     const hasCloudInit = facts.kind === 'vm' && facts.imageKind !== 'iso';
     const needsPassword = hasCloudInit && !params.sshkeys && !params.cipassword && !params.cicustom;
-    const password = needsPassword ? passwordOf(crypto.getRandomValues(new Uint8Array(PASSWORD_LENGTH))) : undefined;
+    const password = needsPassword
+        ? passwordOf(crypto.getRandomValues(new Uint8Array(PASSWORD_LENGTH)))
+        : undefined;
     const answer = await request(method, { ...params, cipassword: password ?? params.cipassword });
     const key = params[keyInput(facts)];
     if (key) sshKey.value = facts.kind === 'vm' ? decodeURIComponent(key) : key;
     await refresh();
     go(`/guest/${params.vmid}`, { replace: true });
     const user = hasCloudInit ? params.ciuser || facts.listed?.user : undefined;
-    void followLaunch(answer, { user, password, usesSsh: hasCloudInit && Boolean(key), hasAddress: facts.imageKind !== 'iso' });
+    void followLaunch(answer, {
+        user,
+        password,
+        usesSsh: hasCloudInit && Boolean(key),
+        hasAddress: facts.imageKind !== 'iso',
+    });
 }
 
 function titleOf({ image, preset, imageKind, listed }: Facts): string {
@@ -135,7 +167,8 @@ function titleOf({ image, preset, imageKind, listed }: Facts): string {
 function Form(facts: Facts) {
     const { kind, stock, imageKind } = facts;
     const method = `POST /nodes/{node}/launch/${kind === 'vm' ? 'qemu' : 'lxc'}`;
-    const isos = (wantsDrivers: boolean) => stock.isos.filter((iso) => isDriverIso(iso) === wantsDrivers).map(volumeChoice);
+    const isos = (wantsDrivers: boolean) =>
+        stock.isos.filter((iso) => isDriverIso(iso) === wantsDrivers).map(volumeChoice);
     const presets = facts.presets.filter(({ type }) => type === kind);
     return (
         <FormPage
@@ -165,7 +198,19 @@ function Form(facts: Facts) {
                 password: t('rootPassword'),
             }}
             help={{
-                ...Object.fromEntries(['name', 'hostname', 'preset', 'drivers', 'disk-size', 'storage', 'bridge', 'cores', 'memory'].map((name) => [name, ''])),
+                ...Object.fromEntries(
+                    [
+                        'name',
+                        'hostname',
+                        'preset',
+                        'drivers',
+                        'disk-size',
+                        'storage',
+                        'bridge',
+                        'cores',
+                        'memory',
+                    ].map((name) => [name, '']),
+                ),
                 image: imageKind === 'oci' ? t('referenceHelp') : '',
                 [keyInput(facts)]: t(kind === 'vm' ? 'keyOrPassword' : 'keyHelp'),
                 password: t('rootPasswordHelp'),
@@ -186,13 +231,22 @@ export function LaunchForm(choice: Choice) {
     const imageKind = kindOfImage(kind, image);
     const listed = stock.images.find((row) => row.kind === kind && row.id === image);
     const needsDownload = imageKind === 'catalogue' && !listed?.volid;
-    const check = useLoad(`${node} ${needsDownload}`, async () => needsDownload && call('GET /nodes/{node}/images/check', { node, image, kind }));
+    const check = useLoad(
+        `${node} ${needsDownload}`,
+        async () => needsDownload && call('GET /nodes/{node}/images/check', { node, image, kind }),
+    );
     const presets = useCall('GET /nodes/{node}/launch/presets', { node });
     const vmid = String(useCall('GET /cluster/nextid', {}).data ?? '');
     const bridges = useLoad(node, () => bridgeNames(node)).data ?? [];
     return (
         <Loaded from={presets}>
-            {(found) => <Form {...{ ...choice, imageKind, listed, vmid, bridges }} presets={found} offline={check.error} />}
+            {(found) => (
+                <Form
+                    {...{ ...choice, imageKind, listed, vmid, bridges }}
+                    presets={found}
+                    offline={check.error}
+                />
+            )}
         </Loaded>
     );
 }

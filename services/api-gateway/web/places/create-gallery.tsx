@@ -58,11 +58,19 @@ function volumeTiles(props: Props, volumes: string[]): Tile[] {
 function templateTiles(kind: GuestKind): Tile[] {
     return resourcesOf(kind === 'vm' ? 'qemu' : 'lxc')
         .filter((guest) => guest.template)
-        .map(({ name, vmid }) => ({ title: name, detail: t('cloneIt', { vmid }), href: `/guest/${vmid}?action=clone` }));
+        .map(({ name, vmid }) => ({
+            title: name,
+            detail: t('cloneIt', { vmid }),
+            href: `/guest/${vmid}?action=clone`,
+        }));
 }
 
 function vmShelves(props: Props): Shelf[] {
-    const tile = (title: string, detail: string, params: Record<string, string>) => ({ title, detail, href: addressOf(props, params) });
+    const tile = (title: string, detail: string, params: Record<string, string>) => ({
+        title,
+        detail,
+        href: addressOf(props, params),
+    });
     const installers = [
         tile(t('windows'), t('windowsDetail'), { preset: 'windows-11' }),
         ...volumeTiles(props, props.stock.isos),
@@ -84,9 +92,22 @@ function vmShelves(props: Props): Shelf[] {
 
 function containerShelves(props: Props): Shelf[] {
     const others = [
-        { title: t('oci'), detail: t('ociDetail'), href: addressOf(props, { preset: 'container' }), words: 'docker' },
-        { title: t('uploadTemplate'), detail: t('fromComputer'), href: addressOf(props, { action: 'upload', for: 'vztmpl' }) },
-        { title: t('fromUrl'), detail: t('byNode'), href: addressOf(props, { action: 'download', for: 'vztmpl' }) },
+        {
+            title: t('oci'),
+            detail: t('ociDetail'),
+            href: addressOf(props, { preset: 'container' }),
+            words: 'docker',
+        },
+        {
+            title: t('uploadTemplate'),
+            detail: t('fromComputer'),
+            href: addressOf(props, { action: 'upload', for: 'vztmpl' }),
+        },
+        {
+            title: t('fromUrl'),
+            detail: t('byNode'),
+            href: addressOf(props, { action: 'download', for: 'vztmpl' }),
+        },
     ];
     return [
         { title: t('cloudImages'), tiles: catalogueTiles(props) },

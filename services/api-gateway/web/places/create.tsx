@@ -73,7 +73,13 @@ export function CreateGuest({ kind }: { kind: GuestKind }) {
             <Loaded from={stock}>
                 {(found) =>
                     image || preset ? (
-                        <LaunchForm key={image + preset} kind={kind} stock={found} image={image} preset={preset} />
+                        <LaunchForm
+                            key={image + preset}
+                            kind={kind}
+                            stock={found}
+                            image={image}
+                            preset={preset}
+                        />
                     ) : (
                         <Gallery kind={kind} stock={found} />
                     )

@@ -75,10 +75,15 @@ function WayIn({ guest, login }: { guest: Guest; login: Login }) {
         <section class="launch" aria-label={title}>
             <Icon name="check" tone="ok" />
             <b>{title}</b>
-            <div class="grow" aria-live="polite">
+            <div class="way-in" aria-live="polite">
                 <Facts
                     facts={[
-                        [t('address'), !command && login.hasAddress && (address ?? t('waitsForAddress'))],
+                        [
+                            t('address'),
+                            !command &&
+                                login.hasAddress &&
+                                (address ?? (guest.status === 'running' && t('waitsForAddress'))),
+                        ],
                         ['SSH', command && copyable(command)],
                         [t('user'), !command && login.user],
                         [t('password'), login.password && copyable(login.password)],
@@ -86,7 +91,12 @@ function WayIn({ guest, login }: { guest: Guest; login: Login }) {
                 />
                 {login.password && <small class="muted">{t('passwordOnce')}</small>}
             </div>
-            <Button kind="bare" icon="x" label={common('close')} onClick={() => setLogin(String(guest.vmid))} />
+            <Button
+                kind="bare"
+                icon="x"
+                label={common('close')}
+                onClick={() => setLogin(String(guest.vmid))}
+            />
         </section>
     );
 }
@@ -94,7 +104,8 @@ function WayIn({ guest, login }: { guest: Guest; login: Login }) {
 export function GuestLaunch({ guest }: { guest: Guest }) {
     const login = logins.value[guest.vmid];
     const task = tasks.value.find(
-        ({ type, id, status }) => /^(qm|vz)create$/.test(type) && id === String(guest.vmid) && outcomeOf(status) === 'running',
+        ({ type, id, status }) =>
+            /^(qm|vz)create$/.test(type) && id === String(guest.vmid) && outcomeOf(status) === 'running',
     );
     if (task) return <Progress guest={guest} task={task} />;
     return login ? <WayIn guest={guest} login={login} /> : null;

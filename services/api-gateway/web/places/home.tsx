@@ -2,6 +2,7 @@
 import './home.css';
 import { clusterNotes } from '../app/cluster-options';
 import { seesNodes } from '../app/rights';
+import { Markdown } from '../ui/markdown';
 import { Card } from '../ui/parts';
 import { t } from '../words/home';
 import Datacenter from './datacenter';
@@ -15,7 +16,7 @@ export default function Home() {
             {clusterNotes.value && (
                 <div class="page cluster-notes">
                     <Card title={t('notes')}>
-                        <p>{clusterNotes.value}</p>
+                        <Markdown text={clusterNotes.value} />
                     </Card>
                 </div>
             )}

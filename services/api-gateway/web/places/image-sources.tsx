@@ -29,7 +29,11 @@ export default function ImageSources() {
                     'id',
                     { title: labelOf('type'), cell: (row) => t.known(`type ${toText(row.type)}`) },
                     { title: t('origin'), cell: originOf },
-                    { title: t('url'), cell: (row) => toText(row.url).replace(/^\w+:\/\/([^/]*@)?|\/.*/g, ''), minor: true },
+                    {
+                        title: t('url'),
+                        cell: (row) => toText(row.url).replace(/^\w+:\/\/([^/]*@)?|\/.*/g, ''),
+                        minor: true,
+                    },
                 ]}
                 first={['id', 'type', 'title', 'url', 'checksums', 'user', 'featured', 'disable']}
                 needs={['/', 'Sys.Modify']}

@@ -68,7 +68,10 @@ export function StorageContent(target: UploadTarget) {
                 </Button>
             )}
             {uploads && (
-                <Button refusal={refusal ?? (may('/', 'Sys.Modify') ? undefined : offline)} onClick={() => openPanel({ action: 'download' })}>
+                <Button
+                    refusal={refusal ?? (may('/', 'Sys.Modify') ? undefined : offline)}
+                    onClick={() => openPanel({ action: 'download' })}
+                >
                     {t('download')}
                 </Button>
             )}

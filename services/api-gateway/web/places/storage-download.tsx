@@ -26,13 +26,21 @@ export function DownloadPanel({ target }: { target: UploadTarget }) {
     const { node, storage, content } = target;
     const [url, setUrl] = useState('');
     const hasPath = /^https?:\/\/[^/]+\/./.test(url);
-    const { data, error } = useLoad(url, async () => (hasPath ? call('GET /nodes/{node}/query-url-metadata', { node, url }) : undefined));
+    const { data, error } = useLoad(url, async () =>
+        hasPath ? call('GET /nodes/{node}/query-url-metadata', { node, url }) : undefined,
+    );
     const facts = [data?.size && formatBytes(data.size), data?.mimetype].filter(Boolean).join(', ');
     const propose = (edits: Values): Values => {
-        const name = (edits.url === url && data?.filename) || (edits.url ?? '').replace(/[?#].*/, '').replace(/.*\//, '');
+        const name =
+            (edits.url === url && data?.filename) ||
+            (edits.url ?? '').replace(/[?#].*/, '').replace(/.*\//, '');
         const isDisk = content === 'iso' && /\.(qcow2|vmdk|raw)(\.\w+)?$/.test(name);
         const algorithm = algorithmOf(edits.checksum ?? '');
-        return { ...splitCompression(name, content), content: isDisk ? 'import' : content, 'checksum-algorithm': algorithm };
+        return {
+            ...splitCompression(name, content),
+            content: isDisk ? 'import' : content,
+            'checksum-algorithm': algorithm,
+        };
     };
     return (
         <FormPanel
@@ -57,7 +65,9 @@ export function DownloadPanel({ target }: { target: UploadTarget }) {
 export function PullPanel({ target: { node, storage } }: { target: UploadTarget }) {
     const [reference, setReference] = useState('');
     const repository = /^(.+):[^/]*$/.exec(reference)?.[1] ?? '';
-    const tags = useLoad(repository, async () => (repository ? call('GET /nodes/{node}/query-oci-repo-tags', { node, reference: repository }) : []));
+    const tags = useLoad(repository, async () =>
+        repository ? call('GET /nodes/{node}/query-oci-repo-tags', { node, reference: repository }) : [],
+    );
     return (
         <FormPanel
             title={t('pull')}
