@@ -34,7 +34,8 @@ def make_image(folder: str) -> str:
     with open(f"{folder}/image.raw", "wb") as raw:
         for _ in range(IMAGE_MIB * 16):
             raw.write(os.urandom(32 << 10) + bytes(32 << 10))
-    run("qemu-img", "convert", "-c", "-W", "-f", "raw", "-O", "qcow2", f"{folder}/image.raw", f"{folder}/image.qcow2", timeout=600)
+    run("qemu-img", "convert", "-c", "-W", "-f", "raw", "-O", "qcow2", f"{folder}/image.raw", f"{folder}/image.qcow2",
+        timeout=600)
     return f"{folder}/image.qcow2"
 
 

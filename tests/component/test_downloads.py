@@ -231,7 +231,8 @@ class Downloads(unittest.TestCase):
         self.assertEqual(self.query(f"{self.server.url}/a.iso?x=1"),
                          {"filename": "a.iso", "size": len(ISO), "mimetype": "application/octet-stream"})
         self.assertEqual(self.query(f"{self.server.url}/only get.iso"), {"filename": "only get.iso", "size": len(ISO)})
-        self.assertEqual(self.query(f"{self.server.url}/named"), {"filename": "b c.iso", "size": 3, "mimetype": "application/x-iso"})
+        self.assertEqual(self.query(f"{self.server.url}/named"),
+                         {"filename": "b c.iso", "size": 3, "mimetype": "application/x-iso"})
 
     def test_a_download_needs_both_privileges(self) -> None:
         self.rest.post("/access/users", userid="ann@pve", password="long enough")

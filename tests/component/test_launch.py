@@ -92,7 +92,7 @@ class Launch(unittest.TestCase):
 
     def test_many_launches_download_once(self) -> None:
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            results = list(pool.map(lambda _: json.loads(self.shell("atoll vm launch debian --start 0 --output json")), range(4)))
+            results = list(map(json.loads, pool.map(self.shell, ["atoll vm launch debian --start 0 --output json"] * 4)))
         self.assertEqual(len({result["vmid"] for result in results}), 4)
         self.assertEqual(len({result["password"] for result in results}), 4)
         self.server.files.clear()
@@ -126,7 +126,8 @@ class Launch(unittest.TestCase):
         self.shell("pveam update")
         self.assertIn(f"system          {DEBIAN}\n", self.shell("pveam available -section system"))
         self.assertEqual(self.shell("pveam available --section turnkeylinux"), "")
-        self.shell(f"pveam download local {DEBIAN}; pveam download local {DEBIAN}; pct create 100 local:vztmpl/{DEBIAN} --rootfs 0")
+        self.shell(f"pveam download local {DEBIAN}; pveam download local {DEBIAN}; "
+                   f"pct create 100 local:vztmpl/{DEBIAN} --rootfs 0")
         self.assertRegex(self.shell("pveam list local"), rf"^NAME +SIZE\nlocal:vztmpl/{DEBIAN} +\d+\.\d\dMB\n$")
         self.assertEqual(self.server.count_downloads(".tar.xz"), 1)
         self.assertEqual(len(self.shell(f"pveam remove local:vztmpl/{DEBIAN} >/dev/null; pveam list local").splitlines()), 1)
@@ -171,7 +172,8 @@ class Launch(unittest.TestCase):
         self.assert_nothing_is_left()
 
     def test_a_refusal_comes_before_the_download(self) -> None:
-        for cause, params in (("no image 'debain'", {"image": "debain"}), ("bridge 'vmbr9' does not exist", {"bridge": "vmbr9"}),
+        for cause, params in (("no image 'debbie'", {"image": "debbie"}),
+                              ("bridge 'vmbr9' does not exist", {"bridge": "vmbr9"}),
                               ("holds the image", {"scsi0": "local:1"}), ("there are: linux, windows-11", {"preset": "mac"}),
                               ("storage 'far' does not exist", {"storage": "far"})):
             with self.assertRaises(ApiError) as refusal:
@@ -185,7 +187,8 @@ class Launch(unittest.TestCase):
     def test_a_tenant_launches_only_with_the_usual_privileges(self) -> None:
         self.rest.post("/access/users", userid="ann@pve", password="long enough")
         self.rest.post("/pools", poolid="anns")
-        for path, role in (("/pool/anns", "PVEVMAdmin,PVEPoolAdmin"), ("/storage/local", "PVEDatastoreUser"), ("/sdn", "PVESDNUser")):
+        for path, role in (("/pool/anns", "PVEVMAdmin,PVEPoolAdmin"), ("/storage/local", "PVEDatastoreUser"),
+                           ("/sdn", "PVESDNUser")):
             self.rest.put("/access/acl", path=path, users="ann@pve", roles=role)
         ann = Rest(self.env.node.url, self.env.ca)
         ann.login("ann@pve", "long enough")

@@ -126,7 +126,8 @@ class Pulls(unittest.TestCase):
         self.addCleanup(lambda: [file.unlink() for file in self.folder.rglob("*.tar")])
 
     def pull(self, name: str, **more: Any) -> None:
-        self.rest.wait(self.rest.post(self.env.path("storage", "local", "oci-registry-pull"), reference=f"{HOST}/{name}", **more))
+        path = self.env.path("storage", "local", "oci-registry-pull")
+        self.rest.wait(self.rest.post(path, reference=f"{HOST}/{name}", **more))
 
     def assert_fails(self, cause: str, name: str, **more: Any) -> None:
         with self.assertRaisesRegex(TaskError, cause):
@@ -148,7 +149,8 @@ class Pulls(unittest.TestCase):
 
     def test_a_pulled_image_runs(self) -> None:
         for vmid in (100, 101):
-            self.rest.wait(self.rest.post(self.env.path("launch", "lxc"), vmid=vmid, image=f"{HOST}/app:1.0", **{"disk-size": 1}))
+            self.rest.wait(self.rest.post(self.env.path("launch", "lxc"), vmid=vmid, image=f"{HOST}/app:1.0",
+                                          **{"disk-size": 1}))
         self.assertEqual(self.env.run(f"{BUILD}/bin/atoll", "--run-dir", self.env.node.run_dir, "ct", "exec", "101", "--",
                                       "cat", "/arch").stdout, "app amd64")
         self.assertEqual(self.rest.get(self.env.path("lxc", 100, "config"))["entrypoint"], "/bin/sleep 1000")

@@ -72,7 +72,8 @@ class Gallery(BrowserCase):
 
     def test_a_download_takes_its_name_from_the_server(self) -> None:
         page, content = self.page, b"an installer"
-        self.server.files["/get/1"] = lambda request: request.answer(200, content, {"Content-Disposition": "attachment; filename=os.iso"})
+        headers = {"Content-Disposition": "attachment; filename=os.iso"}
+        self.server.files["/get/1"] = lambda request: request.answer(200, content, headers)
         page.go("/storage/local/iso")
         page.press("Download from a URL")
         page.fill("[name=url]", f"{self.server.url}/get/1")

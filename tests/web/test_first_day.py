@@ -87,7 +87,8 @@ class FirstDay(unittest.TestCase):
     def use_its_console(self) -> None:
         page = self.page
         page.driver.switch_to.frame(page.find("iframe.shown"))
-        page.click(".xterm-rows", "#")
+        page.find(".xterm-rows", "#")
+        page.click(".xterm-screen")
         page.keys("echo is$((6 * 7))", Keys.ENTER)
         page.find(".xterm-rows", "is42")
         page.driver.switch_to.default_content()

@@ -40,7 +40,7 @@ Atoll__Image__V1__Policy *storage_download_policy(const struct storage_agent *ag
 ATL_MUST_CHECK enum atl_code storage_read_sources(const struct storage_agent *agent, struct atl_arena *arena,
                                                   struct storage_sources *ret_sources, struct atl_error *err);
 /* Plans the pull of a reference to a storage. filename may be NULL. Errors: ATL_E_INVALID for `field`. */
-ATL_MUST_CHECK enum atl_code storage_plan_pull(const Atoll__Image__V1__PullRequest *request,
+ATL_MUST_CHECK enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
                                                const char *field, struct atl_arena *arena,
                                                Atoll__Image__V1__DownloadJob **ret_job,
                                                struct atl_error *err);

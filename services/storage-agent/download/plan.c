@@ -32,7 +32,7 @@ enum atl_code storage_read_sources(const struct storage_agent *agent, struct atl
                                 arena, ret_sources, err);
 }
 
-enum atl_code storage_plan_pull(const Atoll__Image__V1__PullRequest *request, const char *field,
+enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request, const char *field,
                                 struct atl_arena *arena, Atoll__Image__V1__DownloadJob **ret_job,
                                 struct atl_error *err)
 {

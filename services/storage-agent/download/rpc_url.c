@@ -52,7 +52,7 @@ static void handle_download(struct atl_request *request, const ProtobufCMessage 
 
 static void handle_pull(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    const Atoll__Image__V1__PullRequest *in = (const void *)input;
+    const Atoll__Image__V1__OciPullRequest *in = (const void *)input;
     struct storage_job *job = storage_job_new(user, request, input, in->node);
     Atoll__Image__V1__DownloadJob *download = NULL;
     if (job == NULL)

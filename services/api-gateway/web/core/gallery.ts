@@ -32,7 +32,7 @@ export function isDriverIso(volid: string): boolean {
 }
 
 export function presetOfIso(volid: string): string {
-    return /(^|[^a-z])win(dows)?([^a-z]|$)|^(server_eval|.*_client[a-z]*eval)/i.test(fileOf(volid))
+    return /(^|[^a-z])(win|windows)([^a-z]|$)|^(server_eval|.*_client[a-z]*eval)/i.test(fileOf(volid))
         ? 'windows-11'
         : 'linux';
 }
