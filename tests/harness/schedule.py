@@ -101,6 +101,7 @@ LONG = {
     "testbed.healthy": LongTest(660, HA),
     "testbed.masters": LongTest(90, (GATEWAY + "cluster.c", "common/bus/")),
     "testbed.migration": LongTest(160, MOVE),
+    "testbed.launched": LongTest(150, (COMPUTE + "launch/", "services/config-store/metrics/")),
     "testbed.move_ct": LongTest(180, (*MOVE, COMPUTE + "ct/")),
     "testbed.nemesis": LongTest(80, (CONFIG + "tree/", "common/etcd/", "common/grpc/")),
     "testbed.preconditions": LongTest(25, MOVE),
