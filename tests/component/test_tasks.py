@@ -235,6 +235,10 @@ class Tasks(unittest.TestCase):
             "boot-info cpu cpuinfo current-kernel idle ksm kversion loadavg memory name pveversion rootfs status swap "
             "uptime wait".split()))
 
+    def test_a_node_without_systemd_leaves_its_host_alone(self) -> None:
+        with self.assertRaisesRegex(ApiError, "systemd does not run this node"):
+            self.rest.post(self.env.path("status"), command="reboot")
+
     def test_a_full_disk_can_be_freed(self) -> None:
         path, rest = self.env.path, self.rest
         self.env.make_ct(170, rootfs="local:0.02")

@@ -228,7 +228,9 @@ class Smoke(unittest.TestCase):
 
     def test_8_a_reboot_starts_units_and_guests_in_order(self):
         self.shell("echo renamed >/etc/hostname; hostname renamed")
-        self.machine.reboot()
+        boot = self.machine.boot_id()
+        self.rest.post("/nodes/l1/status", command="reboot")
+        self.machine.wait_boot(boot, 600)
         self.assert_units_active()
         self.wait_for_gateway()
         self.assertTrue(wait_until(180, lambda: self.running() == {VM: "running", CT: "running"}, 1), self.running())

@@ -17,6 +17,7 @@
 #include "io/fs.h"
 #include "node/bulk.h"
 #include "node/figures.h"
+#include "node/power.h"
 #include "pure/digest.h"
 #include "service/service.h"
 
@@ -315,6 +316,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     atl_bus_serve(compute->bus, &atl_svc_node_v1_NodeGuests, bulk_handlers, ATL_COUNT(bulk_handlers),
                   compute);
     compute_node_serve_traffic(compute);
+    compute_node_serve_power(compute);
     compute_node_serve_cluster_bulk(compute);
     *ret_self = module;
     return ATL_OK;

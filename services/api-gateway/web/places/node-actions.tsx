@@ -5,6 +5,7 @@ import { lacks, mayAnywhere } from '../app/rights';
 import { runTask } from '../app/tasks';
 import { ask, confirm } from '../ui/dialog';
 import type { MenuItem } from '../ui/menu';
+import { notify, notifyError } from '../ui/notices';
 import { t } from '../words/nodes';
 
 /** Returns the reason why the user may not change the membership of the cluster. */
@@ -29,10 +30,13 @@ async function startAll(node: string): Promise<void> {
     if (form) await runTask(title, call('POST /nodes/{node}/startall', { node, force: form.has('force') }));
 }
 
+function countRunning(node: string): number {
+    return resourcesOf('qemu', 'lxc').filter((guest) => guest.node === node && guest.status === 'running')
+        .length;
+}
+
 async function stopAll(node: string): Promise<void> {
-    const count = resourcesOf('qemu', 'lxc').filter(
-        (guest) => guest.node === node && guest.status === 'running',
-    ).length;
+    const count = countRunning(node);
     const title = `${t('stopAll')} · ${node}`;
     if (await confirm({ title, text: t('stopAllText', { count }), verb: t('stopAll') })) {
         await runTask(title, call('POST /nodes/{node}/stopall', { node }));
@@ -116,6 +120,38 @@ async function drain(node: string): Promise<void> {
     );
 }
 
+/** The node stays up if a guest that should move could not. */
+async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void> {
+    const count = countRunning(node);
+    const fields = count > 0 && otherNodes(node).length > 0 && mayAnywhere('VM.Migrate') && (
+        <label class="check">
+            <input type="checkbox" name="drain" defaultChecked />
+            {t('drainFirst')}
+        </label>
+    );
+    const title = `${t(command)} · ${node}`;
+    const text = `${t('stopAllText', { count })} ${t(command === 'reboot' ? 'rebootText' : 'shutdownText')}`;
+    const form = await ask({ title, text, verb: t(command), fields });
+    if (!form) return;
+    const drainTitle = `${t('drain')} · ${node}`;
+    if (form.has('drain') && !(await runTask(drainTitle, call('POST /nodes/{node}/drain', { node })))) return;
+    try {
+        await call('POST /nodes/{node}/status', { node, command });
+        notify(t('goesDown', { node }));
+    } catch (error) {
+        notifyError(error, title);
+    }
+}
+
+function powerItems(node: string): MenuItem[] {
+    const isOnline = store.peek(`node/${node}`)?.status === 'online';
+    const refusal = lacks(`/nodes/${node}`, 'Sys.PowerMgmt') ?? (isOnline ? undefined : t('isOffline'));
+    return [
+        { icon: 'restart', label: t('reboot'), refusal, run: () => void power(node, 'reboot') },
+        { icon: 'power', label: t('shutdown'), refusal, run: () => void power(node, 'shutdown') },
+    ];
+}
+
 function maintenanceItem(node: string): MenuItem[] {
     if (!store.peek(`node/${node}`)?.maintenance) return [];
     const label = t('endMaintenance');
@@ -154,6 +190,7 @@ export function nodeMenu(node: string): MenuItem[] {
             run: () => void drain(node),
         },
         ...maintenanceItem(node),
+        ...powerItems(node),
         ...removeItem(node),
     ];
 }
