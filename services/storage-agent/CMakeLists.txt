@@ -10,7 +10,7 @@ atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_cr
   folder_copy.c folder_copy_data.c folder_tar.c run.c source.c LIBS storage_agent_core atl_failed_logs atl_pbs atl_io Threads::Threads)
 atl_service(storage-agent main.c storage.c job.c rpc_config.c rpc_node.c rpc_volume.c copy_job.c rpc_import.c rpc_move.c rpc_upload.c push.c task_volume.c
   rpc_check.c rpc_clone.c rpc_snapshot.c LIBS storage_agent_drivers atl_store_client atl_stream)
-target_sources(atoll-storage-agent PRIVATE rpc_alloc.c rpc_path.c rpc_snippet.c)
+target_sources(atoll-storage-agent PRIVATE rpc_alloc.c rpc_path.c rpc_snippet.c snapshot_view.c)
 target_sources(storage_agent_drivers PRIVATE drivers/dir_bitmap.c drivers/dir_download.c drivers/dir_flatten.c)
 add_subdirectory(backup)
 add_subdirectory(core/download)

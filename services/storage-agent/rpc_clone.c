@@ -4,6 +4,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "copy_job.h"
 #include "run.h"
+#include "snapshot_view.h"
 
 /* --- Copy --- */
 
@@ -23,7 +24,15 @@ static const char *image_options(enum storage_format format, int fd, const char 
         storage_format_to_text(format), fd, backing);
 }
 
-static enum atl_code convert_image(struct storage_copy *copy, const struct storage_source *source)
+/* The file of the source is the overlay on top of its bytes; see snapshot_view.h. */
+static const char *view_options(int view_fd, const char *backing, struct atl_arena *arena)
+{
+    const char *bytes = atl_arena_format(arena, ",\"backing\":%s", image_options(STORAGE_RAW, 3, "", arena));
+    return atl_arena_format(arena, "{\"driver\":\"qcow2\",\"file\":%s%s}",
+                            image_options(STORAGE_QCOW2, view_fd, bytes, arena), backing);
+}
+
+static enum atl_code run_convert(struct storage_copy *copy, const struct storage_source *source, int view)
 {
     const struct clone_op *op = copy->op;
     struct atl_arena *arena = &copy->arena;
@@ -35,19 +44,34 @@ static enum atl_code convert_image(struct storage_copy *copy, const struct stora
                             "-p",       atl_arena_format(arena, "-r%" PRIu64, copy->limit_bytes_s),
                             "-O",       storage_format_to_text(copy->slot.volume.format)};
     size_t count = 6;
-    if (source->snapshot != NULL) {
+    int fds[4] = {source->fd, copy->slot.fd, source->base_fd};
+    unsigned int fd_count = source->base_fd >= 0 ? 3 : 2;
+    const char *image = image_options(op->volume.format, 3, backing, arena);
+    if (source->snapshot != NULL)
         argv[count++] = "-U"; /* a running guest does not change its snapshots */
+    if (view >= 0) {
+        image = view_options(3 + (int)fd_count, backing, arena);
+        fds[fd_count++] = view;
+    } else if (source->snapshot != NULL) {
         argv[count++] = atl_arena_format(arena, "-lsnapshot.name=%s", source->snapshot);
     }
-    argv[count++] = atl_arena_format(arena, "json:%s", image_options(op->volume.format, 3, backing, arena));
+    argv[count++] = atl_arena_format(arena, "json:%s", image);
     argv[count] = "/proc/self/fd/4";
-    const int fds[] = {source->fd, copy->slot.fd, source->base_fd};
-    const struct storage_run run = {.argv = argv,
-                                    .fds = fds,
-                                    .fd_count = source->base_fd >= 0 ? 3 : 2,
-                                    .cancel = &copy->cancel,
-                                    .progress = &copy->progress};
+    const struct storage_run run = {
+        .argv = argv, .fds = fds, .fd_count = fd_count, .cancel = &copy->cancel, .progress = &copy->progress};
     return storage_run(&run, &copy->err);
+}
+
+static enum atl_code convert_image(struct storage_copy *copy, const struct storage_source *source)
+{
+    int view = -1;
+    enum atl_code code = source->snapshot != NULL
+                             ? storage_snapshot_view_open(source->fd, source->snapshot, &view, &copy->err)
+                             : ATL_OK;
+    if (code == ATL_OK)
+        code = run_convert(copy, source, view);
+    storage_close_fd(&view);
+    return code;
 }
 
 static enum atl_code copy_data(struct storage_copy *copy, const struct storage_source *source)

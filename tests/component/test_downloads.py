@@ -129,6 +129,12 @@ class Downloads(unittest.TestCase):
                                **{"url": self.server.url, "content": "iso", "filename": "a.iso", **wrong})
             self.assertEqual((refusal.exception.status, list(refusal.exception.errors)), (400, [field]))
 
+    def test_an_iso_image_that_is_still_compressed_gets_a_warning(self) -> None:
+        self.server.files["/a.gz"] = gzip.compress(ISO)
+        upid = self.begin("/a.gz")
+        status = wait_for_api("the download", 60, lambda: self.rest.get(self.env.path("tasks", upid, "status")).get("exitstatus"))
+        self.assertEqual(status, "WARNINGS: 1")
+
     def test_an_oversized_download_does_not_fill_the_storage(self) -> None:
         small = f"{self.env.folder}/small"
         self.env.run("sh", "-c", f"mkdir {small} && mount -t tmpfs -o size=2m small {small}")

@@ -132,6 +132,21 @@ class Volumes(unittest.TestCase):
         self.node.do("delete", self.node.guest(7301))
         self.assertEqual(self.files(7301), [])
 
+    def test_the_clone_of_a_snapshot_has_the_size_of_that_snapshot(self) -> None:
+        self.create(7380, scsi0="local:1,format=qcow2")
+        self.io(7380, "write -P 1 0 64k")
+        self.post(7380, "/snapshot", snapname="small")
+        self.node.do("set", self.node.guest(7380, "/resize"), disk="scsi0", size="2G")
+        self.io(7380, "write -P 2 1500M 64k")
+        self.post(7380, "/snapshot", snapname="large")
+        self.io(7380, "write -P 3 0 64k")
+        self.post(7380, "/clone", newid=7381, snapname="small", format="raw")
+        self.post(7380, "/snapshot/small/rollback")
+        self.post(7380, "/clone", newid=7382, snapname="large", format="raw")
+        self.assertEqual([os.path.getsize(self.path(vmid, "scsi0")) for vmid in (7381, 7382)], [1 << 30, 2 << 30])
+        self.io(7381, "read -P 1 0 64k")
+        self.io(7382, "read -P 2 1500M 64k")
+
     def test_a_template_has_many_linked_clones_at_once(self) -> None:
         self.create(7310, scsi0="local:0.01", ide2="local:cloudinit", net0="virtio")
         self.io(7310, "write -P 7 0 64k")

@@ -190,6 +190,13 @@ class Smoke(unittest.TestCase):
         self.shell("atoll datastore verify main && atoll datastore gc main", timeout=900)
         self.assertEqual(self.guest_pids(), before)
 
+    def test_5_downloads_work_inside_the_units(self) -> None:
+        url = "https://127.0.0.1:8006/openapi.json"
+        self.rest.put("/cluster/options", **{"download-allow": "127.0.0.1"})
+        self.rest.wait(self.rest.post("/nodes/l1/storage/local/download-url", url=url, content="iso", filename="api.iso",
+                                      **{"verify-certificates": 0}), 300)
+        self.shell("cmp $(pvesm path local:iso/api.iso) /usr/share/atoll/openapi.json")
+
     def test_5_page_consoles_and_history_work_inside_the_units(self):
         link = self.rest.connect()
         self.addCleanup(link.close)

@@ -110,14 +110,15 @@ class FirstDay(unittest.TestCase):
     def back_up(self) -> None:
         self.search("web snapshots", "web")
         self.page.press("Back up now", ".page")
-        self.page.press("Back up now", "form")
+        self.submit("Back up")
         self.page.find(".timeline-backup", seconds=BOOT_S)
 
     def roll_back(self) -> None:
+        generation = self.config(100)["vmgenid"]
         self.page.press("Roll back", "[data-id=fresh]")
         self.confirm("Roll back")
         self.page.find(".notice", "Roll back")
-        self.page.wait("the old settings", lambda: self.config(100)["cores"] == 2 and "lock" not in self.config(100))
+        self.page.wait("the rollback", lambda: self.config(100)["vmgenid"] != generation and "lock" not in self.config(100))
 
     def restore_a_copy(self) -> None:
         self.page.press("Restore", ".timeline")

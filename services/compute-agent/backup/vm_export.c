@@ -255,18 +255,6 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
     return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "QEMU does not close the backup's exports");
 }
 
-static enum atl_code remove_nodes(struct compute_vm_task *worker, struct json_object *nodes,
-                                  const char *prefix, struct atl_error *err)
-{
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++) {
-        const char *name = compute_json_text(json_object_array_get_idx(nodes, i), "node-name");
-        if (has_prefix(name, prefix))
-            code = compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err);
-    }
-    return code;
-}
-
 static enum atl_code bypass_filters(struct compute_vm_task *worker, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *blocks = NULL;
@@ -298,14 +286,14 @@ static enum atl_code restore_graph(struct compute_vm_task *worker, struct json_o
         code = worker->driver->suspend(worker->hypervisor, vmid, err);
     if (code != ATL_OK)
         return code;
-    code = remove_nodes(worker, nodes, VIEW, err);
+    code = compute_qmp_remove_nodes(worker, nodes, VIEW, err);
     compute_crash_at_step(worker->task, "vm-backup-removing");
     if (code == ATL_OK)
         code = bypass_filters(worker, err);
     if (code == ATL_OK)
-        code = remove_nodes(worker, nodes, FILTER, err);
+        code = compute_qmp_remove_nodes(worker, nodes, FILTER, err);
     if (code == ATL_OK)
-        code = remove_nodes(worker, nodes, SCRATCH, err);
+        code = compute_qmp_remove_nodes(worker, nodes, SCRATCH, err);
     if (state != COMPUTE_RUNNING)
         return code;
     enum atl_code resumed = worker->driver->resume(worker->hypervisor, vmid, code == ATL_OK ? err : NULL);

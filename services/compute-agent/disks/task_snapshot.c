@@ -130,6 +130,8 @@ static enum atl_code check_disk(struct compute_vm_task *worker, const struct com
         if (compute_disk_can_snapshot(disk, info->snapshots) && !is_transient)
             return ATL_OK;
         reason = is_transient ? "has snapshot=1" : "cannot have snapshots; move it to the format qcow2";
+        if (compute_volume_is_base(disk->volid))
+            reason = "is a read-only base volume";
     }
     return atl_fail(err, ATL_E_STATE, NULL, "snapshot feature is not available: %s (%s) %s", disk->name,
                     disk->volid, reason);

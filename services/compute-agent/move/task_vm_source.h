@@ -56,7 +56,7 @@ uint64_t compute_move_source_limit(const struct compute_move_source *source);
 /* Starts mirroring a volume to the target's QEMU: all of it, or only new writes if it has a replica. */
 ATL_MUST_CHECK enum atl_code compute_move_start_mirror(struct compute_move_source *source,
                                                        const struct compute_move_volume *volume,
-                                                       const char *socket, struct atl_error *err);
+                                                       struct atl_error *err);
 
 /* Sends the disks and memory of a running guest. On success the guest is paused here. */
 ATL_MUST_CHECK enum atl_code compute_move_source_transfer(struct compute_move_source *source,

@@ -59,8 +59,7 @@ static enum atl_code limit_by_storage(struct compute_vm_task *worker, const char
 }
 
 enum atl_code compute_move_start_mirror(struct compute_move_source *source,
-                                        const struct compute_move_volume *volume, const char *socket,
-                                        struct atl_error *err)
+                                        const struct compute_move_volume *volume, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     const char *name = NULL;
@@ -76,11 +75,9 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
      * one. */
     const char *job = atl_arena_format(&worker->arena, "move-%s", volume->name);
     compute_qmp_dismiss_job(worker, job);
-    const char *target = atl_arena_format(&worker->arena, "nbd+unix:///%s?socket=%s", volume->name, socket);
-    return compute_qmp_run(worker, "drive-mirror",
+    return compute_qmp_run(worker, "blockdev-mirror",
                            COMPUTE_JSON({"job-id", .text = job}, {"device", .text = name},
-                                        {"target", .text = target}, {"format", .text = "raw"},
-                                        {"mode", .text = "existing"},
+                                        {"target", .text = compute_qmp_remote_node(worker, volume->name)},
                                         {"auto-dismiss", .json = json_object_new_boolean(false)},
                                         {"sync", .text = volume->generation != NULL ? "none" : "full"},
                                         {"speed", .json = json_object_new_uint64(limit)}),
@@ -131,12 +128,15 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
     char socket[128];
     atl_ns logged_at = atl_clock_monotonic();
     enum atl_code code = open_tunnel(source, "nbd", &source->nbd, socket, err);
+    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
+        if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
+            code = compute_qmp_open_remote(worker, source->input.volumes[i].name, socket, err);
     if (code == ATL_OK)
-        code = compute_move_hooks.start_mirrors(source, socket, err);
+        code = compute_move_hooks.start_mirrors(source, err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
             source->input.volumes[i].generation == NULL)
-            code = compute_move_start_mirror(source, &source->input.volumes[i], socket, err);
+            code = compute_move_start_mirror(source, &source->input.volumes[i], err);
     for (bool ready = false; code == ATL_OK && !ready;) {
         uint64_t done = 0;
         uint64_t total = 0;

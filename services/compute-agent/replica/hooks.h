@@ -59,7 +59,7 @@ ATL_MUST_CHECK enum atl_code compute_replica_prepare_move(struct compute_move_so
                                                           struct atl_error *err);
 /* Sends the latest changes to the target's QEMU, and starts the mirrors of the replicated volumes. */
 ATL_MUST_CHECK enum atl_code compute_replica_start_mirrors(struct compute_move_source *source,
-                                                           const char *socket, struct atl_error *err);
+                                                           struct atl_error *err);
 /* After the handover: the old volumes become the replica. */
 void compute_replica_finish_move(struct compute_move_source *source);
 

@@ -137,8 +137,7 @@ enum atl_code compute_replica_prepare_move(struct compute_move_source *source, s
 /* --- a running guest --- */
 
 static enum atl_code send_changes(struct compute_move_source *source,
-                                  const struct compute_move_volume *volume, const char *socket,
-                                  struct atl_error *err)
+                                  const struct compute_move_volume *volume, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     const char *name = atl_arena_format(&worker->arena, "move-changes-%s", volume->name);
@@ -148,12 +147,11 @@ static enum atl_code send_changes(struct compute_move_source *source,
     if (code != ATL_OK)
         return code;
     compute_qmp_dismiss_job(worker, name);
-    const char *target = atl_arena_format(&worker->arena, "nbd+unix:///%s?socket=%s", volume->name, socket);
+    const char *target = compute_qmp_remote_node(worker, volume->name);
     const char *bitmap = atl_arena_format(&worker->arena, COMPUTE_REPLICA_BITMAP "%s", volume->generation);
     code = compute_qmp_run(
-        worker, "drive-backup",
+        worker, "blockdev-backup",
         COMPUTE_JSON({"job-id", .text = name}, {"device", .text = node}, {"target", .text = target},
-                     {"format", .text = "raw"}, {"mode", .text = "existing"},
                      {"auto-dismiss", .json = json_object_new_boolean(false)}, {"sync", .text = "bitmap"},
                      {"bitmap-mode", .text = "never"}, {"bitmap", .text = bitmap}),
         err);
@@ -170,8 +168,7 @@ static enum atl_code send_changes(struct compute_move_source *source,
 }
 
 /* QEMU cannot start a mirror from a bitmap, so the guest must not write between the two steps. */
-enum atl_code compute_replica_start_mirrors(struct compute_move_source *source, const char *socket,
-                                            struct atl_error *err)
+enum atl_code compute_replica_start_mirrors(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     const atl_ns began = atl_clock_monotonic();
@@ -183,9 +180,9 @@ enum atl_code compute_replica_start_mirrors(struct compute_move_source *source, 
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->generation == NULL || volume->move != COMPUTE_MOVE_MIRROR)
             continue;
-        code = send_changes(source, volume, socket, err);
+        code = send_changes(source, volume, err);
         if (code == ATL_OK)
-            code = compute_move_start_mirror(source, volume, socket, err);
+            code = compute_move_start_mirror(source, volume, err);
     }
     if (code != ATL_OK || !source->was_running)
         return code; /* the rollback resumes the guest */

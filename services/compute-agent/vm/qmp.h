@@ -76,6 +76,19 @@ void compute_qmp_dismiss_job(struct compute_vm_task *worker, const char *name);
 /* Lists all block nodes. The caller puts the list. */
 ATL_MUST_CHECK enum atl_code compute_qmp_list_nodes(struct compute_vm_task *worker,
                                                     struct json_object **ret_nodes, struct atl_error *err);
+/* Removes those nodes of the list whose names begin with the prefix. */
+ATL_MUST_CHECK enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *worker,
+                                                      struct json_object *nodes, const char *prefix,
+                                                      struct atl_error *err);
+/*
+ * Connects to a drive that the target of a migration exports. The connection outlives the jobs that write to
+ * it, because QEMU 7.2 aborts if a client leaves the export of a disk with an iothread.
+ * compute_qmp_cancel_migration() closes it.
+ */
+ATL_MUST_CHECK enum atl_code compute_qmp_open_remote(struct compute_vm_task *worker, const char *drive,
+                                                     const char *socket, struct atl_error *err);
+/* The name of the block node of that connection. */
+const char *compute_qmp_remote_node(struct compute_vm_task *worker, const char *drive);
 /* Starts the NBD server on a Unix socket. */
 ATL_MUST_CHECK enum atl_code compute_qmp_start_nbd(struct compute_vm_task *worker, const char *path,
                                                    struct atl_error *err);

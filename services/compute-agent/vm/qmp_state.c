@@ -6,6 +6,8 @@
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 
+#define REMOTE_NODE "remote-"
+
 static const atl_ns poll_period = 50 * ATL_MS;
 
 enum atl_code compute_qmp_set_capability(struct compute_vm_task *worker, const char *name, bool on,
@@ -89,6 +91,18 @@ enum atl_code compute_qmp_list_nodes(struct compute_vm_task *worker, struct json
                              COMPUTE_JSON({"flat", .json = json_object_new_boolean(true)}), ret_nodes, err);
 }
 
+enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *worker, struct json_object *nodes,
+                                       const char *prefix, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++) {
+        const char *name = compute_json_text(json_object_array_get_idx(nodes, i), "node-name");
+        if (strncmp(name, prefix, strlen(prefix)) == 0)
+            code = compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err);
+    }
+    return code;
+}
+
 enum atl_code compute_qmp_start_nbd(struct compute_vm_task *worker, const char *path, struct atl_error *err)
 {
     struct json_object *address =
@@ -126,6 +140,34 @@ void compute_qmp_dismiss_job(struct compute_vm_task *worker, const char *name)
 {
     /* A concluded job holds nothing but its name. */
     (void)compute_qmp_run(worker, "job-dismiss", COMPUTE_JSON({"id", .text = name}), NULL);
+}
+
+const char *compute_qmp_remote_node(struct compute_vm_task *worker, const char *drive)
+{
+    return atl_arena_format(&worker->arena, REMOTE_NODE "%s", drive);
+}
+
+enum atl_code compute_qmp_open_remote(struct compute_vm_task *worker, const char *drive, const char *socket,
+                                      struct atl_error *err)
+{
+    const char *node = compute_qmp_remote_node(worker, drive);
+    /* An earlier attempt may have left the node. */
+    (void)compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = node}), NULL);
+    struct json_object *server = COMPUTE_JSON({"type", .text = "unix"}, {"path", .text = socket});
+    return compute_qmp_run(worker, "blockdev-add",
+                           COMPUTE_JSON({"driver", .text = "nbd"}, {"node-name", .text = node},
+                                        {"server", .json = server}, {"export", .text = drive},
+                                        {"discard", .text = "unmap"}),
+                           err);
+}
+
+static void close_remotes(struct compute_vm_task *worker)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
+    struct atl_error error = {0};
+    if (compute_qmp_list_nodes(worker, &nodes, &error) != ATL_OK ||
+        compute_qmp_remove_nodes(worker, nodes, REMOTE_NODE, &error) != ATL_OK)
+        atl_task_warn(worker->task, "cannot close the disks of the target node: %s", error.text);
 }
 
 /* Cancels the running mirror jobs of a migration and removes the concluded ones. Returns whether any ran. */
@@ -199,6 +241,7 @@ enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struc
     }
     if (mirroring)
         atl_task_warn(worker->task, "a mirror job has not ended after its cancellation");
+    close_remotes(worker);
     compute_vm_remove_bitmap_copies(worker);
     (void)!compute_qmp_set_capability(worker, "dirty-bitmaps", false, NULL); /* it has nothing left to send */
     return code;

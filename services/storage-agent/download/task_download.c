@@ -132,6 +132,11 @@ static enum atl_code check_content(struct download_op *op, struct atl_error *err
     if (format != NULL && strcmp(format, "HTML") == 0 && op->job->fetch->checksum == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the server sent a web page instead of the file; use the direct link");
+    if (format != NULL && op->volume.content == STORAGE_ISO && strcasestr(op->volume.file, ".iso") != NULL)
+        atl_task_warn(
+            op->task,
+            "the file is in the format %s, so no guest can use it as a CD; 'compression' unpacks a download",
+            format);
     return storage_check_received(op->slot.fd, &op->volume, err);
 }
 

@@ -19,6 +19,11 @@ export function mayAnywhere(...prefixes: string[]): boolean {
     return prefixes.some((prefix) => allowsAnywhere(permissions.value ?? {}, prefix));
 }
 
+/** The owner of a single guest has VM.Allocate too, but no storage for another one. */
+export function mayCreateGuests(): boolean {
+    return mayAnywhere('VM.Allocate') && mayAnywhere('Datastore.AllocateSpace');
+}
+
 const hasSystemRights = computed(() => mayAnywhere('Sys.'));
 
 /** False for a user who only owns guests. The page shows such a user no nodes. */

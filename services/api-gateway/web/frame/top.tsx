@@ -1,6 +1,6 @@
 // The top bar.
 import { session } from '../app/api';
-import { mayAnywhere } from '../app/rights';
+import { mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { systemIsDark, theme } from '../app/settings';
@@ -67,7 +67,7 @@ export function Top() {
                 <Icon name="book" />
                 {t('manual')}
             </a>
-            {mayAnywhere('VM.Allocate') && (
+            {mayCreateGuests() && (
                 <Menu label={common('create')} icon="plus" kind="main" text items={createItems} />
             )}
             <Menu label={session.value?.username ?? ''} icon="user" text items={accountItems} />

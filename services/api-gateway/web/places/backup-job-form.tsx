@@ -1,4 +1,5 @@
 // The form of a backup job or a test restore.
+import { may } from '../app/rights';
 import { isOn, type Values } from '../core/schema';
 import { storageNames } from '../forms/choices';
 import { Input } from '../forms/input';
@@ -14,6 +15,8 @@ export function selectionOfJob(job: Record<string, unknown>): keyof typeof SELEC
 }
 
 export function noBackupStorage(storages: string[]): FormNote | false {
+    if (storages.length === 0 && !may('/storage', 'Datastore.Allocate'))
+        return { text: t('noOwnStorage'), blocks: true };
     const cure = { label: t('addStorage'), href: '/storage?add=1&for=backup' };
     return storages.length === 0 && { text: t('noStorage'), cure, blocks: true };
 }

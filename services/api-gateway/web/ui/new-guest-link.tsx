@@ -1,9 +1,9 @@
 // The button of a place that has no guests yet.
-import { mayAnywhere } from '../app/rights';
+import { mayCreateGuests } from '../app/rights';
 import { t } from '../words/places';
 
 export function NewGuestLink() {
-    if (!mayAnywhere('VM.Allocate')) return null;
+    if (!mayCreateGuests()) return null;
     return (
         <a class="btn main" href="/create/vm">
             {t('createVm')}

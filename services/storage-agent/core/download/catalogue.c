@@ -199,8 +199,11 @@ enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
     struct storage_volume volume;
     if (offer->source == NULL || (is_template && offer->template == NULL))
         return atl_fail(err, ATL_E_ABSENT, "image",
-                        "the catalogue has no %s '%s'; 'atoll image list' shows it",
-                        is_template ? "container template" : "image", offer->name);
+                        "the catalogue has no %s '%s'; 'atoll image list' shows the names and their kinds",
+                        is_template                     ? "container template"
+                        : offer->content == STORAGE_ISO ? "ISO image"
+                                                        : "cloud image",
+                        offer->name);
     Atoll__Image__V1__DownloadJob *job = pb_image_download_job_new(arena);
     job->fetch = pb_image_fetch_new(arena);
     pb_image_fetch_set_verb(job->fetch, "file");
