@@ -150,7 +150,8 @@ static void avoid_uuid_conflict(const struct restore_op *op)
         return;
     smbios->uuid = NULL;
     atl_request_warn(op->request,
-                     "smbios1: the VM gets a new UUID, because VM %" PRIu32 " has that of the backup",
+                     "smbios1: the VM gets a new UUID, because VM %" PRIu32
+                     " has that of the backup; only 'unique' also changes the MAC addresses",
                      search.found);
 }
 
