@@ -147,6 +147,22 @@ bool storage_source_is_trusted(int fd)
     return fgetxattr(fd, trust_attribute, mark, sizeof mark - 1) > 0 && strcmp(mark, state) == 0;
 }
 
+static const char origin_attribute[] = "user.atoll.origin";
+
+void storage_source_set_origin(int fd, const char *origin)
+{
+    (void)fsetxattr(fd, origin_attribute, origin, strlen(origin),
+                    0); /* without it, a launch downloads again */
+}
+
+const char *storage_source_origin(int fd, struct atl_arena *arena)
+{
+    char origin[MARK_SIZE] = "";
+    if (fgetxattr(fd, origin_attribute, origin, sizeof origin - 1) < 0 && errno == ENOTSUP)
+        return NULL;
+    return atl_arena_strdup(arena, origin);
+}
+
 bool storage_source_is_plain_qcow2(int fd)
 {
     enum { VERSION_AT = 4, SNAPSHOTS_AT = 60, INCOMPATIBLE_AT = 72, AUTOCLEAR_AT = 88 };

@@ -36,6 +36,9 @@ ATL_MUST_CHECK enum atl_code storage_source_unpack(const struct storage_unpack *
  */
 void storage_source_trust(int fd);
 bool storage_source_is_trusted(int fd);
+/* The origin of a download; see storage_origin_fits(). */
+void storage_source_set_origin(int fd, const char *origin);
+const char *storage_source_origin(int fd, struct atl_arena *arena);
 /* True for version 3 without snapshots, bitmaps and features that another QEMU could lack. */
 bool storage_source_is_plain_qcow2(int fd);
 

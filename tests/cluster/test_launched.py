@@ -8,7 +8,7 @@ import unittest
 
 import support_path  # noqa: F401
 from support.deploy import guests
-from support.rest import Rest
+from support.rest import Rest, TaskError
 from support.skips import require_root
 from support.testbed import Testbed
 from support.testbed_guests import Container, Vm
@@ -55,11 +55,21 @@ class Launched(unittest.TestCase):
                 link.close()
         wait_for_api(pattern, LIMIT_S, lambda: re.search(f"^{pattern}$", scrape(), re.M), 0.5)
 
+    def stop_a_migration(self) -> None:
+        upid = self.rest.post(f"/nodes/n1/qemu/{VM}/migrate", target="n2", online=1, bwlimit=64, **{"with-local-disks": 1})
+        wait_for_api("the mirror", LIMIT_S, lambda: "disks:" in str(self.rest.get(f"/nodes/n1/tasks/{upid}/log")))
+        self.rest.delete(f"/nodes/n1/tasks/{upid}")
+        with self.assertRaisesRegex(TaskError, "stopped|interrupted"):
+            self.rest.wait(upid, LIMIT_S)
+
     def test_a_migration_and_a_failover(self) -> None:
         vm, container = Vm(self.testbed, VM, ""), Container(self.testbed, CT, "")
         self.launch("qemu", VM, f"local:import/{os.path.basename(guests.DISK)}", "local")
         self.launch("lxc", CT, f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", "pool")
         boot = vm.run(1, BOOT_ID)
+        self.stop_a_migration()
+        vm.task(1, "snapshot", snapname="after", vmstate=1)  # fails while QEMU is connected to the target
+        self.rest.wait(self.rest.delete(f"/nodes/n1/qemu/{VM}/snapshot/after"), LIMIT_S)
         vm.task(1, "migrate", target="n2", online=1, targetstorage="pool", **{"with-local-disks": 1})
         self.assertEqual((self.wait_running(VM, ("n2",)), vm.run(2, BOOT_ID)), (2, boot))
         container.task(1, "migrate", target="n2", restart=1)

@@ -106,10 +106,22 @@ class Launch(unittest.TestCase):
         self.server.publish_image(self.env, "debian-13", packed)
         self.rest.wait(self.launch(200, image="debian-13"))
         self.rest.wait(self.rest.upload(self.env.name, "local", "import", packed, name="debian-13-cloud-amd64.qcow2"))
-        self.rest.wait(self.launch(201, image="debian-13"))
+        self.rest.wait(self.launch(201, image="local:import/debian-13-cloud-amd64.qcow2"))
         compressed = [json.loads(self.shell(f"qemu-img check --output json {self.folder}/images/{vmid}/*disk-0.qcow2"))
                       .get("compressed-clusters", 0) > 0 for vmid in (200, 201)]
         self.assertEqual(compressed, [True, False])
+
+    def test_an_upload_or_a_changed_source_causes_a_new_download(self) -> None:
+        self.rest.wait(self.launch(200, image="debian-13"))
+        planted = f"{self.env.folder}/planted.qcow2"
+        self.shell(f"qemu-img create -f qcow2 {planted} 1M")
+        self.rest.wait(self.rest.upload(self.env.name, "local", "import", planted, name="debian-13-cloud-amd64.qcow2"))
+        self.rest.wait(self.launch(201, image="debian-13"))
+        self.shell(f"qemu-img compare {guests.DISK} {self.folder}/images/201/vm-201-disk-0.qcow2")
+        self.shell(f"atoll image update-source debian-13 --checksum {'0' * 64}")
+        self.addCleanup(self.shell, "atoll image update-source debian-13 --delete checksum")
+        with self.assertRaisesRegex(TaskError, "checksum mismatch"):
+            self.rest.wait(self.launch(202, image="debian-13"))
 
     def test_a_container_runs_the_newest_release(self) -> None:
         output = self.shell("atoll ct launch alpine web --disk-size 1 --net0 name=eth0,bridge=vmbr0,ip=dhcp,host-managed=1")

@@ -16,6 +16,15 @@ static enum atl_code ask_agent(struct compute_vm_task *worker, const char *comma
     return worker->driver->agent(worker->hypervisor, worker->spec->vmid, text, timeout_s, &answer, err);
 }
 
+static bool is_frozen(struct compute_vm_task *worker)
+{
+    ATL_FREE_AT_EXIT char *answer = NULL;
+    return worker->driver->agent(worker->hypervisor, worker->spec->vmid,
+                                 "{\"execute\":\"guest-fsfreeze-status\"}", PING_S, &answer,
+                                 NULL) == ATL_OK &&
+           answer != NULL && strstr(answer, "\"frozen\"") != NULL;
+}
+
 enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error *err)
 {
     const Atoll__Qemu__V1__AgentOptions *agent = worker->file.main->config->agent;
@@ -27,6 +36,10 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
     if (ask_agent(worker, "guest-ping", PING_S, &error) != ATL_OK) {
         /* Clients take a warning for a failure, and many guests boot or run without their agent. */
         atl_task_log(worker->task, "the guest's file systems are not frozen: %s", error.text);
+        return ATL_OK;
+    }
+    if (is_frozen(worker)) {
+        atl_task_log(worker->task, "the guest's file systems are frozen already, and stay so");
         return ATL_OK;
     }
     /* The note comes first: a freeze that fails may still take effect. */

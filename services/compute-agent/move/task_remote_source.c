@@ -371,6 +371,7 @@ static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_err
     bool was_running = atl_task_read_note(worker->task, upid, "running", &worker->arena)[0] != '\0';
     enum atl_code code =
         was_running ? compute_qmp_cancel_and_resume(worker, err) : compute_qmp_cancel_migration(worker, err);
+    compute_qmp_close_remotes(worker);
     return code == ATL_OK ? compute_move_unlock(worker, err) : code;
 }
 

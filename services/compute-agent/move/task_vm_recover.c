@@ -30,6 +30,7 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
         atl_task_log(worker->task, "the guest stays here");
         code = was_running ? compute_qmp_cancel_and_resume(worker, err)
                            : compute_qmp_cancel_migration(worker, err);
+        compute_qmp_close_remotes(worker);
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
     atl_task_log(worker->task, "the target node owns the guest");

@@ -414,6 +414,8 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
     if (source->input.running &&
         compute_move_retry(worker, action, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL, "the guest stays here, but cannot be resumed: %s", error.text);
+    if (source->input.running)
+        compute_qmp_close_remotes(worker);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RESUMED);
     if (compute_move_retry(worker, compute_move_unlock, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot remove the lock 'migrate': %s", error.text);

@@ -83,11 +83,12 @@ ATL_MUST_CHECK enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *wo
 /*
  * Connects to a drive that the target of a migration exports. The connection outlives the jobs that write to
  * it, because QEMU 7.2 aborts if a client leaves the export of a disk with an iothread.
- * compute_qmp_cancel_migration() closes it.
  */
 ATL_MUST_CHECK enum atl_code compute_qmp_open_remote(struct compute_vm_task *worker, const char *drive,
                                                      const char *socket, struct atl_error *err);
-/* The name of the block node of that connection. */
+/* Closes these connections after compute_qmp_cancel_migration(). */
+void compute_qmp_close_remotes(struct compute_vm_task *worker);
+/* The name of the block node of a connection. */
 const char *compute_qmp_remote_node(struct compute_vm_task *worker, const char *drive);
 /* Starts the NBD server on a Unix socket. */
 ATL_MUST_CHECK enum atl_code compute_qmp_start_nbd(struct compute_vm_task *worker, const char *path,

@@ -161,12 +161,13 @@ enum atl_code compute_qmp_open_remote(struct compute_vm_task *worker, const char
                            err);
 }
 
-static void close_remotes(struct compute_vm_task *worker)
+void compute_qmp_close_remotes(struct compute_vm_task *worker)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
     struct atl_error error = {0};
-    if (compute_qmp_list_nodes(worker, &nodes, &error) != ATL_OK ||
-        compute_qmp_remove_nodes(worker, nodes, REMOTE_NODE, &error) != ATL_OK)
+    if (worker->driver->qmp == NULL || compute_qmp_list_nodes(worker, &nodes, NULL) != ATL_OK)
+        return; /* no guest, no connections */
+    if (compute_qmp_remove_nodes(worker, nodes, REMOTE_NODE, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot close the disks of the target node: %s", error.text);
 }
 
@@ -241,7 +242,6 @@ enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struc
     }
     if (mirroring)
         atl_task_warn(worker->task, "a mirror job has not ended after its cancellation");
-    close_remotes(worker);
     compute_vm_remove_bitmap_copies(worker);
     (void)!compute_qmp_set_capability(worker, "dirty-bitmaps", false, NULL); /* it has nothing left to send */
     return code;

@@ -56,6 +56,7 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
     job->fetch->reference = request->reference;
     job->fetch->username = request->username;
     job->fetch->password = request->password;
+    pb_image_download_job_set_origin(job, STORAGE_ORIGIN_REGISTRY);
     pb_image_fetch_set_verb(job->fetch, "pull");
     pb_image_fetch_set_arch(job->fetch, arch);
     pb_image_fetch_set_skips_certificates(job->fetch,

@@ -50,7 +50,9 @@ static enum atl_code check_existing(struct download_op *op, bool *ret_is_needed,
     const char *rule = op->job->if_exists != NULL ? op->job->if_exists : "refuse";
     ATL_CLOSE_AT_EXIT int fd = -1;
     *ret_is_needed = strcmp(rule, "replace") == 0 ||
-                     op->target.driver->open(op->target.storage, &op->volume, &fd, NULL) != ATL_OK;
+                     op->target.driver->open(op->target.storage, &op->volume, &fd, NULL) != ATL_OK ||
+                     (strcmp(rule, "keep") == 0 &&
+                      !storage_origin_fits(storage_source_origin(fd, &op->arena), op->job->origin));
     if (*ret_is_needed)
         return ATL_OK;
     const bool can_compare = fetch->algorithm != NULL && op->job->unpacker == NULL;
@@ -151,6 +153,8 @@ static enum atl_code download_volume(struct download_op *op, struct atl_error *e
         code = check_content(op, err);
     if (code == ATL_OK && op->job->is_trusted)
         storage_source_trust(op->slot.fd);
+    if (code == ATL_OK && op->job->origin != NULL)
+        storage_source_set_origin(op->slot.fd, op->job->origin);
     op->slot.volume = op->volume;
     if (code == ATL_OK)
         code = op->target.driver->commit(op->target.storage, &op->slot, err);

@@ -5,6 +5,7 @@
 
 #include "atoll/image/v1/work.msg.h"
 #include "download/download.h"
+#include "source.h"
 
 enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };
 #define INDEX_TIMEOUT (40 * ATL_SECOND) /* a request waits for it */
@@ -55,7 +56,8 @@ void storage_view_read_indexes(struct storage_view *view)
 
 struct stock_op {
     struct storage_catalogue *catalogue;
-    const char *storage;
+    const struct storage_definition *storage;
+    const struct storage_driver *driver;
     size_t capacity;
 };
 
@@ -63,15 +65,17 @@ static bool add_stock(const struct storage_volume *volume, const struct storage_
 {
     struct stock_op *op = user;
     struct storage_catalogue *catalogue = op->catalogue;
-    if (info == NULL)
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    if (info == NULL || op->driver->open(op->storage, volume, &fd, NULL) != ATL_OK)
         return true;
     catalogue->stock = atl_arena_grow(catalogue->arena, catalogue->stock, catalogue->stock_count,
                                       &op->capacity, sizeof *catalogue->stock);
     catalogue->stock[catalogue->stock_count++] = (struct storage_stock){
-        .volid = atl_arena_format(catalogue->arena, "%s:%s", op->storage, volume->name),
+        .volid = atl_arena_format(catalogue->arena, "%s:%s", op->storage->id, volume->name),
         .file = atl_arena_strdup(catalogue->arena, volume->file),
         .content = volume->content,
-        .ctime = info->ctime};
+        .ctime = info->ctime,
+        .origin = storage_source_origin(fd, catalogue->arena)};
     return true;
 }
 
@@ -82,7 +86,8 @@ void storage_view_read_stock(struct storage_view *view, const struct storage_job
     for (size_t i = 0; i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
-        op.storage = storage->id;
+        op.storage = storage;
+        op.driver = driver;
         for (size_t k = 0; view->is_visible[i] && driver != NULL && k < ATL_COUNT(contents); k++)
             if (storage_check_usable(storage, job->agent->node, contents[k], NULL, NULL) == ATL_OK)
                 (void)driver->list(storage, contents[k], 0, add_stock, &op,

@@ -1,6 +1,7 @@
 // The form that launches a guest from the chosen image. The node applies the preset.
 import { call, describeError, request } from '../app/api';
 import { refresh } from '../app/live';
+import { may, permissions } from '../app/rights';
 import { go } from '../app/router';
 import { stored } from '../app/settings';
 import { useCall, useLoad } from '../app/use-api';
@@ -43,6 +44,16 @@ const nameInput = ({ kind }: Choice) => (kind === 'vm' ? 'name' : 'hostname');
 const keyInput = ({ kind }: Choice) => (kind === 'vm' ? 'sshkeys' : 'ssh-public-keys');
 const isWindows = (values: Values) => values.preset?.startsWith('windows') ?? false;
 
+/** A user who may create guests only in pools gets the first of them. */
+function neededPool(vmid: string): string {
+    if (may(`/vms/${vmid}`, 'VM.Allocate')) return '';
+    const paths = Object.keys(permissions.value ?? {});
+    return (
+        paths.find((path) => path.startsWith('/pool/') && may(path, 'VM.Allocate'))?.slice('/pool/'.length) ??
+        ''
+    );
+}
+
 function propose(facts: Facts, edits: Values): Values {
     const { kind, stock, imageKind } = facts;
     const windowsIso =
@@ -53,6 +64,7 @@ function propose(facts: Facts, edits: Values): Values {
     const preset = presets.find(({ id }) => id === (edits.preset || facts.preset || ofImage)) ?? presets[0];
     return {
         vmid: facts.vmid,
+        pool: neededPool(facts.vmid),
         image,
         preset: preset.id!,
         [nameInput(facts)]: proposeName(edits.image ?? image, preset.id!, edits.vmid ?? facts.vmid),
@@ -76,15 +88,16 @@ function storagesOf(facts: Facts): string[] {
 
 function groupsOf(facts: Facts): FormGroup[] {
     const size = ['cores', 'memory', 'disk-size', 'storage'];
+    const pool = neededPool(facts.vmid) ? ['pool'] : [];
     if (facts.imageKind === 'iso') {
         return [
-            { title: t('general'), names: ['name', 'image', 'preset', 'drivers'] },
+            { title: t('general'), names: ['name', ...pool, 'image', 'preset', 'drivers'] },
             { title: t('size'), names: size },
         ];
     }
     const general = {
         title: t('general'),
-        names: [nameInput(facts), ...(facts.imageKind === 'oci' ? ['image'] : [])],
+        names: [nameInput(facts), ...pool, ...(facts.imageKind === 'oci' ? ['image'] : [])],
     };
     const login = {
         title: t('login'),

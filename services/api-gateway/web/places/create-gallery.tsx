@@ -45,7 +45,11 @@ function catalogueTiles(props: Props): Tile[] {
 }
 
 function volumeTiles(props: Props, volumes: string[]): Tile[] {
-    const known = new Set(props.stock.images.filter((image) => image.featured).map((image) => image.volid));
+    const known = new Set(
+        props.stock.images
+            .filter((image) => image.featured && image.kind === props.kind)
+            .map((image) => image.volid),
+    );
     return volumes
         .filter((volid) => !known.has(volid) && !isDriverIso(volid))
         .map((volid) => ({

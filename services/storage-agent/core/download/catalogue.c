@@ -7,6 +7,7 @@
 #include "atoll/image/v1/work.msg.h"
 #include "core/download/templates.h"
 #include "core/download/url.h"
+#include "pure/fnv.h"
 #include "pure/lines.h"
 
 const char *storage_unpacker(const char *ending)
@@ -19,7 +20,21 @@ const char *storage_unpacker(const char *ending)
     return NULL;
 }
 
+bool storage_origin_fits(const char *found, const char *wanted)
+{
+    return found == NULL || wanted == NULL || strcmp(found, wanted) == 0;
+}
+
 /* --- cloud images and ISO images --- */
+
+/* A URL can hold a password, so the file gets only a hash. */
+static char *origin_of(const Atoll__Image__V1__SourceSettings *settings, struct atl_arena *arena)
+{
+    const char *text = atl_arena_format(arena, "%s\n%s\n%s", settings->url,
+                                        settings->checksum != NULL ? settings->checksum : "",
+                                        settings->checksums != NULL ? settings->checksums : "");
+    return atl_arena_format(arena, "%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, text));
+}
 
 /* Returns the unpacker of the published file, or NULL, and the ending of the unpacked file. */
 static const char *read_endings(const Atoll__Image__V1__SourceRow *source, struct atl_arena *arena,
@@ -50,12 +65,14 @@ static struct storage_offer offer_image(const struct storage_catalogue *catalogu
                                         const Atoll__Image__V1__SourceRow *source)
 {
     const char *file = name_file(source, catalogue->arena);
+    const char *origin = origin_of(source->settings, catalogue->arena);
     struct storage_offer offer = {.name = source->id,
                                   .source = source,
                                   .content = strcmp(source->type, "iso") == 0 ? STORAGE_ISO : STORAGE_IMPORT};
     for (size_t i = 0; i < catalogue->stock_count; i++) {
         const struct storage_stock *stock = &catalogue->stock[i];
         if (stock->content == offer.content && strcmp(stock->file, file) == 0 &&
+            storage_origin_fits(stock->origin, origin) &&
             (offer.stock == NULL || stock->ctime > offer.stock->ctime))
             offer.stock = stock;
     }
@@ -111,7 +128,8 @@ static const struct storage_stock *find_template_stock(const struct storage_cata
     const struct storage_stock *newest = NULL;
     for (size_t i = 0; i < catalogue->stock_count; i++) {
         const struct storage_stock *stock = &catalogue->stock[i];
-        if (stock->content != STORAGE_VZTMPL || strncmp(stock->file, wanted, strlen(wanted)) != 0)
+        if (stock->content != STORAGE_VZTMPL || strncmp(stock->file, wanted, strlen(wanted)) != 0 ||
+            !storage_origin_fits(stock->origin, STORAGE_ORIGIN_TEMPLATES))
             continue;
         const char *name = storage_template_name(stock->file, catalogue->arena);
         if (name != NULL && storage_template_is(name, wanted) &&
@@ -173,6 +191,7 @@ static const char *plan_template(const struct storage_offer *offer, Atoll__Image
     pb_image_fetch_set_size_bytes(job->fetch, offer->template->size_bytes);
     pb_image_download_job_set_unpacker(job, "xz");
     pb_image_download_job_set_repacks(job, true);
+    pb_image_download_job_set_origin(job, STORAGE_ORIGIN_TEMPLATES);
     return storage_template_file(offer->template, arena);
 }
 
@@ -184,6 +203,7 @@ static const char *plan_image(const struct storage_offer *offer, Atoll__Image__V
     job->fetch->url = settings->url;
     job->fetch->checksum = settings->checksum;
     job->fetch->checksums = settings->checksum == NULL ? settings->checksums : NULL;
+    job->origin = origin_of(settings, arena);
     pb_image_fetch_set_is_pattern(job->fetch, true);
     pb_image_download_job_set_unpacker(job, read_endings(offer->source, arena, &ending));
     pb_image_download_job_set_is_trusted(job, settings->checksum != NULL || settings->checksums != NULL);
@@ -197,6 +217,13 @@ enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
     struct atl_arena *arena = catalogue->arena;
     const bool is_template = offer->content == STORAGE_VZTMPL;
     struct storage_volume volume;
+    const Atoll__Image__V1__SourceRow *named = storage_sources_find(&catalogue->sources, offer->name);
+    if (offer->source == NULL && named != NULL && !storage_source_offers(named, named->type))
+        return atl_fail(err, ATL_E_ABSENT, "image", "the source '%s' is disabled", offer->name);
+    if (offer->source == NULL && named != NULL && strcmp(named->type, "iso") == 0)
+        return atl_fail(err, ATL_E_ABSENT, "image",
+                        "'%s' is an ISO image; download it with '--kind iso', and launch its volume",
+                        offer->name);
     if (offer->source == NULL || (is_template && offer->template == NULL))
         return atl_fail(err, ATL_E_ABSENT, "image",
                         "the catalogue has no %s '%s'; 'atoll image list' shows the names and their kinds",

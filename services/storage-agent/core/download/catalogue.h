@@ -11,7 +11,14 @@ struct storage_stock {
     const char *file;
     enum storage_content content;
     int64_t ctime;
+    const char *origin; /* see DownloadJob.origin; "": it has none; NULL: its storage cannot record one */
 };
+
+#define STORAGE_ORIGIN_TEMPLATES "templates"
+#define STORAGE_ORIGIN_REGISTRY  "registry"
+
+/* False for an upload with the name of a download, and for a download from before a change of its source. */
+bool storage_origin_fits(const char *found, const char *wanted);
 
 struct storage_catalogue {
     struct atl_arena *arena;
