@@ -184,7 +184,7 @@ class Launch(unittest.TestCase):
         self.assert_nothing_is_left()
 
     def test_a_refusal_comes_before_the_download(self) -> None:
-        for cause, params in (("no image 'debbie'", {"image": "debbie"}),
+        for cause, params in (("no cloud image 'debbie'", {"image": "debbie"}),
                               ("bridge 'vmbr9' does not exist", {"bridge": "vmbr9"}),
                               ("holds the image", {"scsi0": "local:1"}), ("there are: linux, windows-11", {"preset": "mac"}),
                               ("storage 'far' does not exist", {"storage": "far"})):
