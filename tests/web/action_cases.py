@@ -14,6 +14,7 @@ class Actions(GuestCase):
         self.add_vm(7100, "deaf")
         page.go("/guest/7100")
         page.press("Start", ".head")
+        page.find(".notice", "Start · deaf (7100): done")
         page.press("Shut down", ".head")
         page.find("dialog", "Shut down: deaf (7100)?")
         page.press("Cancel")

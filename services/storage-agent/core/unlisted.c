@@ -49,7 +49,8 @@ static int by_text(const void *a, const void *b)
 static void index_uses(struct storage_unlisted *unlisted)
 {
     const struct storage_uses *uses = unlisted->uses;
-    for (const struct storage_use *use = uses->items; use < uses->items + uses->count; use++) {
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct storage_use *use = &uses->items[i];
         const char *node = use->storage != NULL && use->storage->shared ? "" : use->guest->node;
         add_key(unlisted, atl_arena_format(uses->arena, "%s %s", node, use->path));
         if (use->storage == NULL) /* a path, which may lie on a shared storage */
