@@ -131,8 +131,8 @@ class Downloads(unittest.TestCase):
 
     def test_an_iso_image_that_is_still_compressed_gets_a_warning(self) -> None:
         self.server.files["/a.gz"] = gzip.compress(ISO)
-        upid = self.begin("/a.gz")
-        status = wait_for_api("the download", 60, lambda: self.rest.get(self.env.path("tasks", upid, "status")).get("exitstatus"))
+        path = self.env.path("tasks", self.begin("/a.gz"), "status")
+        status = wait_for_api("the download", 60, lambda: self.rest.get(path).get("exitstatus"))
         self.assertEqual(status, "WARNINGS: 1")
 
     def test_an_oversized_download_does_not_fill_the_storage(self) -> None:

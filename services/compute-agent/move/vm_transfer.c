@@ -121,12 +121,10 @@ static double mib(uint64_t bytes)
     return (double)bytes / 1048576.0;
 }
 
-/* Returns when the disks are in sync and QEMU mirrors each new write. */
-static enum atl_code mirror_disks(struct compute_move_source *source, struct atl_error *err)
+static enum atl_code start_mirrors(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     char socket[128];
-    atl_ns logged_at = atl_clock_monotonic();
     enum atl_code code = open_tunnel(source, "nbd", &source->nbd, socket, err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
@@ -137,6 +135,15 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
             source->input.volumes[i].generation == NULL)
             code = compute_move_start_mirror(source, &source->input.volumes[i], err);
+    return code;
+}
+
+/* Returns when the disks are in sync and QEMU mirrors each new write. */
+static enum atl_code mirror_disks(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    atl_ns logged_at = atl_clock_monotonic();
+    enum atl_code code = start_mirrors(source, err);
     for (bool ready = false; code == ATL_OK && !ready;) {
         uint64_t done = 0;
         uint64_t total = 0;
