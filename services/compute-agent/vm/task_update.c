@@ -29,7 +29,7 @@ void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V
 {
     compute_vm_log_without_effect(worker, set);
     for (const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
-         set->has_template_ && !set->template_ && disk->name != NULL; disk++)
+         set != NULL && set->has_template_ && !set->template_ && disk->name != NULL; disk++)
         if (compute_volume_is_base(disk->volid))
             atl_task_log(worker->task,
                          "WARN: %s stays a read-only base volume, so the VM cannot start; make a full clone",
