@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "backup/format/big_endian.h"
+#include "pure/big_endian.h"
 
 #define OPTION_MAGIC UINT64_C(0x49484156454f5054)
 
@@ -13,9 +13,9 @@ enum { FLAG_DONE = 1, STATE_HOLE = 1 };
 
 bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD], struct atl_nbd_option *ret_option)
 {
-    const struct atl_nbd_option option = {.number = (uint32_t)big_endian_get(head + 8, 4),
-                                          .size = (uint32_t)big_endian_get(head + 12, 4)};
-    if (big_endian_get(head, 8) != OPTION_MAGIC || option.size > ATL_NBD_OPTION_MAX)
+    const struct atl_nbd_option option = {.number = (uint32_t)atl_big_endian_get(head + 8, 4),
+                                          .size = (uint32_t)atl_big_endian_get(head + 12, 4)};
+    if (atl_big_endian_get(head, 8) != OPTION_MAGIC || option.size > ATL_NBD_OPTION_MAX)
         return false;
     *ret_option = option;
     return true;
@@ -24,7 +24,7 @@ bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD], struct atl_n
 bool atl_nbd_option_names(const uint8_t *data, size_t size, const char *name)
 {
     size_t length = strlen(name);
-    return size >= 4 + length && big_endian_get(data, 4) == length && memcmp(data + 4, name, length) == 0;
+    return size >= 4 + length && atl_big_endian_get(data, 4) == length && memcmp(data + 4, name, length) == 0;
 }
 
 /* The data is the name of the export, the number of queries, and the queries. A length precedes each text. */
@@ -32,7 +32,8 @@ bool atl_nbd_option_wants_allocation(const uint8_t *data, size_t size)
 {
     if (size < 4)
         return false;
-    for (uint64_t at = 8 + big_endian_get(data, 4); at + 4 <= size; at += 4 + big_endian_get(data + at, 4))
+    for (uint64_t at = 8 + atl_big_endian_get(data, 4); at + 4 <= size;
+         at += 4 + atl_big_endian_get(data + at, 4))
         if (atl_nbd_option_names(data + at, size - at, ATL_NBD_ALLOCATION))
             return true;
     return false;
@@ -41,13 +42,13 @@ bool atl_nbd_option_wants_allocation(const uint8_t *data, size_t size)
 static bool decode_range(const uint8_t request[ATL_NBD_REQUEST], unsigned int command, uint64_t disk_bytes,
                          struct atl_nbd_read *ret_read)
 {
-    uint64_t offset = big_endian_get(request + 16, 8);
-    size_t size = (size_t)big_endian_get(request + 24, 4);
-    if (big_endian_get(request, 4) != REQUEST_MAGIC || big_endian_get(request + 6, 2) != command ||
+    uint64_t offset = atl_big_endian_get(request + 16, 8);
+    size_t size = (size_t)atl_big_endian_get(request + 24, 4);
+    if (atl_big_endian_get(request, 4) != REQUEST_MAGIC || atl_big_endian_get(request + 6, 2) != command ||
         (command == COMMAND_READ ? size > ATL_NBD_READ_MAX : size == 0) || offset >= disk_bytes)
         return false;
     *ret_read =
-        (struct atl_nbd_read){.cookie = big_endian_get(request + 8, 8),
+        (struct atl_nbd_read){.cookie = atl_big_endian_get(request + 8, 8),
                               .offset = offset,
                               .size = size,
                               .disk_size = size < disk_bytes - offset ? size : (size_t)(disk_bytes - offset)};
@@ -68,31 +69,31 @@ bool atl_nbd_status_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk
 
 void atl_nbd_reply_encode(const struct atl_nbd_read *read, uint32_t error, uint8_t ret_reply[ATL_NBD_REPLY])
 {
-    big_endian_put(ret_reply, 4, REPLY_MAGIC);
-    big_endian_put(ret_reply + 4, 4, error);
-    big_endian_put(ret_reply + 8, 8, read->cookie);
+    atl_big_endian_put(ret_reply, 4, REPLY_MAGIC);
+    atl_big_endian_put(ret_reply + 4, 4, error);
+    atl_big_endian_put(ret_reply + 8, 8, read->cookie);
 }
 
 static void encode_last_chunk(uint64_t cookie, unsigned int type, size_t size, uint8_t *ret_head)
 {
-    big_endian_put(ret_head, 4, CHUNK_MAGIC);
-    big_endian_put(ret_head + 4, 2, FLAG_DONE);
-    big_endian_put(ret_head + 6, 2, type);
-    big_endian_put(ret_head + 8, 8, cookie);
-    big_endian_put(ret_head + 16, 4, size);
+    atl_big_endian_put(ret_head, 4, CHUNK_MAGIC);
+    atl_big_endian_put(ret_head + 4, 2, FLAG_DONE);
+    atl_big_endian_put(ret_head + 6, 2, type);
+    atl_big_endian_put(ret_head + 8, 8, cookie);
+    atl_big_endian_put(ret_head + 16, 4, size);
 }
 
 void atl_nbd_data_head_encode(const struct atl_nbd_read *read, uint8_t ret_head[ATL_NBD_DATA_HEAD])
 {
     encode_last_chunk(read->cookie, CHUNK_DATA, ATL_NBD_DATA_HEAD - CHUNK_HEAD + read->size, ret_head);
-    big_endian_put(ret_head + CHUNK_HEAD, 8, read->offset);
+    atl_big_endian_put(ret_head + CHUNK_HEAD, 8, read->offset);
 }
 
 void atl_nbd_status_encode(const struct atl_nbd_read *range, uint32_t extent_bytes, bool is_hole,
                            uint8_t ret_reply[ATL_NBD_STATUS_REPLY])
 {
     encode_last_chunk(range->cookie, CHUNK_STATUS, ATL_NBD_STATUS_REPLY - CHUNK_HEAD, ret_reply);
-    big_endian_put(ret_reply + CHUNK_HEAD, 4, ATL_NBD_ALLOCATION_ID);
-    big_endian_put(ret_reply + CHUNK_HEAD + 4, 4, extent_bytes);
-    big_endian_put(ret_reply + CHUNK_HEAD + 8, 4, is_hole ? STATE_HOLE : 0);
+    atl_big_endian_put(ret_reply + CHUNK_HEAD, 4, ATL_NBD_ALLOCATION_ID);
+    atl_big_endian_put(ret_reply + CHUNK_HEAD + 4, 4, extent_bytes);
+    atl_big_endian_put(ret_reply + CHUNK_HEAD + 8, 4, is_hole ? STATE_HOLE : 0);
 }

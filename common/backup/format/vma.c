@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/format/big_endian.h"
+#include "pure/big_endian.h"
 
 enum {
     AT_VERSION = 4,
@@ -58,10 +58,10 @@ static bool has_right_sum(const uint8_t *bytes, size_t size, size_t sum_offset)
 enum atl_code atl_vma_header_size(const uint8_t prefix[ATL_VMA_PREFIX], size_t *ret_size,
                                   struct atl_error *err)
 {
-    uint64_t size = big_endian_get(prefix + AT_HEADER_SIZE, 4);
+    uint64_t size = atl_big_endian_get(prefix + AT_HEADER_SIZE, 4);
     if (memcmp(prefix, header_magic, sizeof header_magic) != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "this is not a VMA archive");
-    if (big_endian_get(prefix + AT_VERSION, 4) != 1)
+    if (atl_big_endian_get(prefix + AT_VERSION, 4) != 1)
         return atl_fail(err, ATL_E_INVALID, NULL, "the VMA version is not 1");
     if (size < TABLES_SIZE || size > HEADER_MAX || size % 512 != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the VMA header has an invalid size");
@@ -77,7 +77,7 @@ struct blobs {
 /* `field` holds the offset of a blob. Returns the blob, or NULL. Only its length is little-endian. */
 static const uint8_t *find_blob(const struct blobs *blobs, const uint8_t *field, size_t *ret_size)
 {
-    uint64_t offset = big_endian_get(field, 4);
+    uint64_t offset = atl_big_endian_get(field, 4);
     if (offset == 0 || offset + 2 > blobs->size)
         return NULL;
     *ret_size = blobs->bytes[offset] | (size_t)blobs->bytes[offset + 1] << 8;
@@ -95,7 +95,7 @@ static bool read_files(const uint8_t *bytes, const struct blobs *blobs, struct a
 {
     for (size_t i = 0; i < ATL_VMA_SLOTS; i++) {
         struct atl_vma_file *file = &header->files[i];
-        if (big_endian_get(bytes + AT_FILE_NAMES + 4 * i, 4) == 0)
+        if (atl_big_endian_get(bytes + AT_FILE_NAMES + 4 * i, 4) == 0)
             continue;
         file->name = find_name(blobs, bytes + AT_FILE_NAMES + 4 * i);
         file->data = find_blob(blobs, bytes + AT_FILE_DATA + 4 * i, &file->size);
@@ -110,10 +110,10 @@ static bool read_devices(const uint8_t *bytes, const struct blobs *blobs, struct
     uint64_t total = 0;
     for (size_t i = 1; i < ATL_VMA_SLOTS; i++) {
         const uint8_t *entry = bytes + AT_DEVICES + DEVICE_ENTRY * i;
-        if (big_endian_get(entry, 4) == 0)
+        if (atl_big_endian_get(entry, 4) == 0)
             continue;
         const char *name = find_name(blobs, entry);
-        uint64_t size = big_endian_get(entry + 8, 8);
+        uint64_t size = atl_big_endian_get(entry + 8, 8);
         if (name == NULL || atl_vma_find_device(header, name) != 0 || size > ATL_VMA_TOTAL_MAX - total)
             return false;
         total += size;
@@ -133,12 +133,12 @@ enum atl_code atl_vma_header_read(const uint8_t *bytes, size_t size, struct atl_
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive ends inside its header");
     if (!has_right_sum(bytes, whole, AT_HEADER_SUM))
         return atl_fail(err, ATL_E_INVALID, NULL, "the VMA header has a wrong checksum");
-    uint64_t offset = big_endian_get(bytes + AT_BLOBS_OFFSET, 4);
-    uint64_t length = big_endian_get(bytes + AT_BLOBS_SIZE, 4);
+    uint64_t offset = atl_big_endian_get(bytes + AT_BLOBS_OFFSET, 4);
+    uint64_t length = atl_big_endian_get(bytes + AT_BLOBS_SIZE, 4);
     if (offset < TABLES_SIZE || offset + length > whole)
         return atl_fail(err, ATL_E_INVALID, NULL, "the blobs lie outside the VMA header");
     const struct blobs blobs = {bytes + offset, (size_t)length};
-    struct atl_vma_header header = {.time = (int64_t)big_endian_get(bytes + AT_TIME, 8)};
+    struct atl_vma_header header = {.time = (int64_t)atl_big_endian_get(bytes + AT_TIME, 8)};
     memcpy(header.uuid, bytes + AT_UUID, sizeof header.uuid);
     if (!read_files(bytes, &blobs, &header) || !read_devices(bytes, &blobs, &header))
         return atl_fail(err, ATL_E_INVALID, NULL, "the VMA header lists an invalid file or device");
@@ -150,7 +150,7 @@ enum atl_code atl_vma_header_read(const uint8_t *bytes, size_t size, struct atl_
 static bool add_blob(struct atl_buf *blobs, uint8_t *field, const void *data, size_t size)
 {
     const uint8_t length[2] = {(uint8_t)size, (uint8_t)(size >> 8)};
-    big_endian_put(field, 4, blobs->length);
+    atl_big_endian_put(field, 4, blobs->length);
     atl_buf_add(blobs, length, sizeof length);
     if (size > 0)
         atl_buf_add(blobs, data, size);
@@ -178,7 +178,7 @@ static enum atl_code fill_tables(const struct atl_vma_header *header, uint8_t *t
             device->size_bytes > ATL_VMA_TOTAL_MAX - total)
             return atl_fail(err, ATL_E_LIMIT, NULL, "%s is too large for a VMA archive", device->name);
         total += device->size_bytes;
-        big_endian_put(entry + 8, 8, device->size_bytes);
+        atl_big_endian_put(entry + 8, 8, device->size_bytes);
     }
     while (blobs->length % 512 != 0)
         atl_buf_char(blobs, '\0');
@@ -194,12 +194,12 @@ enum atl_code atl_vma_header_write(const struct atl_vma_header *header, struct a
     if (code != ATL_OK)
         return code;
     memcpy(tables, header_magic, sizeof header_magic);
-    big_endian_put(tables + AT_VERSION, 4, 1);
+    atl_big_endian_put(tables + AT_VERSION, 4, 1);
     memcpy(tables + AT_UUID, header->uuid, sizeof header->uuid);
-    big_endian_put(tables + AT_TIME, 8, (uint64_t)header->time);
-    big_endian_put(tables + AT_BLOBS_OFFSET, 4, TABLES_SIZE);
-    big_endian_put(tables + AT_BLOBS_SIZE, 4, blobs.length);
-    big_endian_put(tables + AT_HEADER_SIZE, 4, TABLES_SIZE + blobs.length);
+    atl_big_endian_put(tables + AT_TIME, 8, (uint64_t)header->time);
+    atl_big_endian_put(tables + AT_BLOBS_OFFSET, 4, TABLES_SIZE);
+    atl_big_endian_put(tables + AT_BLOBS_SIZE, 4, blobs.length);
+    atl_big_endian_put(tables + AT_HEADER_SIZE, 4, TABLES_SIZE + blobs.length);
     size_t start = out->length;
     atl_buf_add(out, tables, TABLES_SIZE);
     atl_buf_add(out, blobs.data, blobs.length);
@@ -236,8 +236,8 @@ enum atl_code atl_vma_extent_read(const struct atl_vma_header *header,
     for (size_t i = 0; i < ATL_VMA_EXTENT_CLUSTERS; i++) {
         const uint8_t *entry = head + AT_CLUSTERS + 8 * i;
         const struct atl_vma_cluster cluster = {.device = entry[3],
-                                                .mask = (uint16_t)big_endian_get(entry, 2),
-                                                .number = (uint32_t)big_endian_get(entry + 4, 4),
+                                                .mask = (uint16_t)atl_big_endian_get(entry, 2),
+                                                .number = (uint32_t)atl_big_endian_get(entry + 4, 4),
                                                 .data_offset = (uint32_t)extent.data_size};
         if (cluster.device == 0)
             continue;
@@ -247,7 +247,7 @@ enum atl_code atl_vma_extent_read(const struct atl_vma_header *header,
         for (unsigned int block = 0; block < BLOCKS; block++)
             extent.data_size += (size_t)(cluster.mask >> block & 1U) * ATL_VMA_BLOCK;
     }
-    if (big_endian_get(head + AT_BLOCK_COUNT, 2) * ATL_VMA_BLOCK != extent.data_size)
+    if (atl_big_endian_get(head + AT_BLOCK_COUNT, 2) * ATL_VMA_BLOCK != extent.data_size)
         return atl_fail(err, ATL_E_INVALID, NULL, "an extent has a wrong number of blocks");
     *ret_extent = extent;
     return ATL_OK;
@@ -275,13 +275,13 @@ void atl_vma_extent_write(const struct atl_vma_header *header, const struct atl_
 {
     memset(head, 0, ATL_VMA_EXTENT_HEAD);
     memcpy(head, extent_magic, sizeof extent_magic);
-    big_endian_put(head + AT_BLOCK_COUNT, 2, extent->data_size / ATL_VMA_BLOCK);
+    atl_big_endian_put(head + AT_BLOCK_COUNT, 2, extent->data_size / ATL_VMA_BLOCK);
     memcpy(head + AT_UUID, header->uuid, sizeof header->uuid);
     for (size_t i = 0; i < extent->count; i++) {
         uint8_t *entry = head + AT_CLUSTERS + 8 * i;
-        big_endian_put(entry, 2, extent->clusters[i].mask);
+        atl_big_endian_put(entry, 2, extent->clusters[i].mask);
         entry[3] = extent->clusters[i].device;
-        big_endian_put(entry + 4, 4, extent->clusters[i].number);
+        atl_big_endian_put(entry + 4, 4, extent->clusters[i].number);
     }
     compute_sum(head, ATL_VMA_EXTENT_HEAD, AT_EXTENT_SUM, head + AT_EXTENT_SUM);
 }

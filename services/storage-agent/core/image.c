@@ -4,15 +4,16 @@
 #include <string.h>
 
 #include "core/plan.h"
+#include "pure/big_endian.h"
 
 static uint32_t be32(const uint8_t *at)
 {
-    return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
+    return (uint32_t)atl_big_endian_get(at, 4);
 }
 
 static uint64_t be64(const uint8_t *at)
 {
-    return (uint64_t)be32(at) << 32 | be32(at + 4);
+    return atl_big_endian_get(at, 8);
 }
 
 static uint64_t le64(const uint8_t *at)

@@ -1,19 +1,7 @@
 /* Framing and pacing of volume transfers; see volume_chunk.h. */
 #include "core/volume_chunk.h"
 
-static void encode_big_endian(uint64_t value, unsigned int size, uint8_t *to)
-{
-    for (unsigned int i = 0; i < size; i++)
-        to[i] = (uint8_t)(value >> (8 * (size - 1 - i)));
-}
-
-static uint64_t decode_big_endian(const uint8_t *from, unsigned int size)
-{
-    uint64_t value = 0;
-    for (unsigned int i = 0; i < size; i++)
-        value = value << 8 | from[i];
-    return value;
-}
+#include "pure/big_endian.h"
 
 void storage_volume_chunk_pack(const struct storage_volume_chunk *chunk,
                                uint8_t ret_head[STORAGE_VOLUME_CHUNK_HEAD])
@@ -21,8 +9,8 @@ void storage_volume_chunk_pack(const struct storage_volume_chunk *chunk,
     atl_assert(chunk->length > 0);
     atl_assert(chunk->length <= STORAGE_VOLUME_CHUNK_DATA_MAX);
     ret_head[0] = chunk->end ? 'E' : 'D';
-    encode_big_endian(chunk->offset, 8, ret_head + 1);
-    encode_big_endian(chunk->length, 4, ret_head + 9);
+    atl_big_endian_put(ret_head + 1, 8, chunk->offset);
+    atl_big_endian_put(ret_head + 9, 4, chunk->length);
 }
 
 enum atl_code storage_volume_chunk_unpack(const uint8_t head[STORAGE_VOLUME_CHUNK_HEAD], uint64_t from,
@@ -30,8 +18,8 @@ enum atl_code storage_volume_chunk_unpack(const uint8_t head[STORAGE_VOLUME_CHUN
                                           struct atl_error *err)
 {
     struct storage_volume_chunk chunk = {.end = head[0] == 'E',
-                                         .offset = decode_big_endian(head + 1, 8),
-                                         .length = (uint32_t)decode_big_endian(head + 9, 4)};
+                                         .offset = atl_big_endian_get(head + 1, 8),
+                                         .length = (uint32_t)atl_big_endian_get(head + 9, 4)};
     bool sized = chunk.end ? chunk.length == STORAGE_VOLUME_CHUNK_DIGEST
                            : chunk.length > 0 && chunk.length <= STORAGE_VOLUME_CHUNK_DATA_MAX;
     if ((!chunk.end && head[0] != 'D') || !sized)
