@@ -82,7 +82,8 @@ static void tasks_with_hook_scripts_do_not_interleave(void **state)
     (void)state;
     arrive(0, "ann@pve", BACKUP_PLACE_WAITING);
     arrive(1, "bob@pve", BACKUP_PLACE_WAITING);
-    places[0].has_script = places[0].has_started = true;
+    places[0].has_script = true;
+    places[0].has_started = 1;
     places[0].due_ms = 500;
     assert_int_equal(find_due(), 1);
     places[1].has_script = true;
