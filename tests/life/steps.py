@@ -149,6 +149,8 @@ class Step:
         vmid = self.new_id()
         name = self.some_snapshot() if self.life.snapshots and self.chance.random() < 0.6 else None
         source = {"snapname": name} if name else {}
+        if name and self.life.state != "hibernated" and self.chance.random() < 0.5:
+            self.life = self.resize() or self.life  # the clone gets the size of the snapshot
         moments = self.while_writing(self.world.path(self.life, "clone"), newid=vmid, full=1, **source)
         self.check_and_remove(Life(vmid, self.life.node, (self.life.snapshots[name].disks,) if name else moments))
         return self.life

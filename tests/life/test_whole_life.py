@@ -143,7 +143,7 @@ def run(testbed: Testbed, pool: str, options: argparse.Namespace) -> int:
     is_shared = set_up(testbed, pool, options.storage)
     failures = 0
     for kind, seed in lives(options):
-        world = (VmWorld if kind == "vm" else CtWorld)(testbed, pool, is_shared)
+        world = VmWorld(testbed, pool, is_shared, seed % 2 == 0) if kind == "vm" else CtWorld(testbed, pool, is_shared)
         began = time.monotonic()
         failure = live(world, plan(seed))
         print(f"{kind}, seed {seed}: {'FAILED' if failure else 'ok'} after {time.monotonic() - began:.0f} s", flush=True)

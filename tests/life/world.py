@@ -148,10 +148,15 @@ class VmWorld(World):
     kind = "qemu"
     NEW_DISK = f"one:{BLOCKS * BLOCK / (1 << 30):.10f},format=qcow2,discard=on"
 
+    def __init__(self, testbed: Testbed, pool: str, is_shared: bool, has_iothread: bool) -> None:
+        super().__init__(testbed, pool, is_shared)
+        self.has_iothread = has_iothread
+
     def create(self, vmid: int) -> Life:
         life = Life(vmid, 1, ({"scsi0": (0,) * BLOCKS},))
+        controller, option = ("virtio-scsi-single", ",iothread=1") if self.has_iothread else ("virtio-scsi-pci", "")
         self.finish(life, self.begin(life, "post", "/nodes/n1/qemu", vmid=vmid, memory=32, vga="none",
-                                     scsihw="virtio-scsi-pci", scsi0=self.NEW_DISK))
+                                     scsihw=controller, scsi0=self.NEW_DISK + option))
         return life
 
     def write(self, life: Life, write: Write) -> None:
