@@ -27,7 +27,7 @@ list(APPEND sources ${GEN}/google/protobuf/descriptor.pb-c.c)
 set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
 add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${GEN}/contract.json
-  ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.json
+  ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.api.json
   COMMAND ${PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --plugin=protoc-gen-atoll=${plugin}
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake

@@ -36,7 +36,7 @@ class Sources(unittest.TestCase):
 
     def test_the_korean_help_follows_the_protos(self) -> None:
         """A changed help text falls back to English, so this only lists such texts. It fails if the keys do not fit at all."""
-        english = pathlib.Path(BUILD, "gen", "web", "forms.json").read_text(encoding="utf-8")
+        english = pathlib.Path(BUILD, "gen", "web", "forms.api.json").read_text(encoding="utf-8")
         korean = json.loads((SOURCE / "words" / "ko.api.json").read_text(encoding="utf-8"))
         stale = [text for text in korean if json.dumps(text) not in english]
         for text in stale:

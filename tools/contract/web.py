@@ -115,4 +115,4 @@ def files(contract: Any) -> Iterator[tuple[str, str]]:
     methods = rest_methods(contract)
     yield "web/api.ts", typescript(methods)
     yield "web/methods.json", json.dumps(list(methods), indent=0) + "\n"
-    yield "web/forms.json", json.dumps(forms(methods), separators=(",", ":")) + "\n"
+    yield "web/forms.api.json", json.dumps(forms(methods), separators=(",", ":")) + "\n"

@@ -19,6 +19,7 @@ SOURCE = Path(__file__).resolve().parent
 SCRIPT_TAG = re.compile(r'<script type="module" src="([\w./-]+\.tsx?)"></script>')
 ESBUILD = ["esbuild", "--bundle", "--splitting", "--format=esm", "--minify", "--target=es2022", "--jsx=automatic",
            "--jsx-import-source=preact", "--preserve-symlinks", "--charset=utf8", "--log-level=warning",
+           "--loader:.api.json=text",  # a browser parses large JSON much faster than the same data as a script
            "--entry-names=[name]-[hash]", "--chunk-names=[name]-[hash]", "--asset-names=[name]-[hash]"]
 
 

@@ -56,7 +56,7 @@ class Generator(unittest.TestCase):
 
     def test_the_page_gets_a_type_and_a_form_for_each_method(self) -> None:
         self.assertIn('in: { "vmid": number | string; "card"?: string | number };', generate(more=CARD, names=("web/api.ts",)))
-        forms = json.loads(generate(more=CARD, names=("web/forms.json",)))
+        forms = json.loads(generate(more=CARD, names=("web/forms.api.json",)))
         form = forms["methods"]["POST /card/{vmid}"]
         self.assertEqual(form["command"], "demo card")
         self.assertEqual(forms["parts"][form["fields"]["card"]["parts"]], {

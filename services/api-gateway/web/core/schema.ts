@@ -1,4 +1,4 @@
-// The description of parameters that the generator writes to forms.json, and lookups in it.
+// The description of parameters that the generator writes to forms.api.json, and lookups in it.
 
 export interface Field {
     type: 'string' | 'integer' | 'number' | 'boolean';

@@ -1,5 +1,5 @@
 // Gives forms the generated description of the API, with labels and help in the user's language.
-import generated from '../gen/forms.json';
+import generated from '../gen/forms.api.json';
 import { language } from '../app/settings';
 import type { Choice, Option } from '../core/choice';
 import { addsToLabel } from '../core/form-layout';
@@ -10,11 +10,12 @@ import korean from '../words/ko.api.json';
 import { labels } from '../words/labels';
 import { valueWords } from '../words/values';
 
-const forms = generated as unknown as {
+// The build gives these two files as text.
+const forms = JSON.parse(generated as unknown as string) as {
     methods: Record<string, MethodSchema>;
     parts: Record<string, Fields>;
 };
-const koreanHelp: Record<string, string> = korean;
+let koreanHelp: Record<string, string> | undefined;
 
 export function hasForm(method: string): boolean {
     return Object.hasOwn(forms.methods, method);
@@ -89,5 +90,7 @@ export function usefulHelp(name: string, field: Field): string {
 /** The translation is keyed by the English text, so a changed text falls back to English. */
 export function helpOf(field: Field): string {
     const help = field.help ?? '';
-    return language.value === 'ko' && Object.hasOwn(koreanHelp, help) ? koreanHelp[help] : help;
+    if (language.value !== 'ko') return help;
+    koreanHelp ??= JSON.parse(korean as unknown as string) as Record<string, string>;
+    return Object.hasOwn(koreanHelp, help) ? koreanHelp[help] : help;
 }
