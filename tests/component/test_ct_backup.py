@@ -317,6 +317,11 @@ class RoundTrips(Case):
         copy = rest.get(f"{LXC}/105/config")
         self.assertEqual((copy["template"], copy["mp0"].split("size=")[1]), (1, "21M"))
         self.assertNotEqual(copy["net0"], config["net0"])
+        self.addCleanup(self.destroy, 106)
+        answer = json.loads(rest.raw("POST", LXC, json.dumps({"vmid": 106, "ostemplate": volid, "restore": 1}),
+                                     {"Content-Type": "application/json"})[3])
+        self.ok(answer["data"])
+        self.assertIn("net0: another guest has the MAC address", str(answer["warnings"]))
 
 
 class Incremental(Case):

@@ -7,6 +7,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/ct_backup.h"
+#include "backup/twins.h"
 #include "core/ct/backup.h"
 #include "core/ct/effect.h"
 #include "core/ct/slots.h"
@@ -122,6 +123,15 @@ static void keep_host_settings(const struct restore_op *op, struct compute_ct_do
                             op->arena);
 }
 
+static void warn_about_settings(const struct restore_op *op, const Atoll__Lxc__V1__Config *config)
+{
+    compute_ct_warn(op->request, config);
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL)
+            compute_backup_warn_about_mac(op->module->compute, op->request, op->create.vmid,
+                                          config->net[i]->index, config->net[i]->value->hwaddr);
+}
+
 static enum atl_code build_config(struct restore_op *op, const char *saved, struct atl_error *err)
 {
     uint8_t random[COMPUTE_CT_RANDOM];
@@ -157,7 +167,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
             "the setting '%.60s' of the backup was left out: it is invalid, or needs Sys.Modify on /",
             dropped[i]);
     op->spec->remark = compute_ct_restore_remarks(&restore, op->arena, &op->spec->n_remark);
-    compute_ct_warn(op->request, config);
+    warn_about_settings(op, config);
     char *text = compute_ct_backup_config(&doc);
     op->spec->has_source = true;
     op->spec->source = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};

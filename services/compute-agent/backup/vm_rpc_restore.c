@@ -7,6 +7,7 @@
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "backup/twins.h"
 #include "backup/vm_backup.h"
 #include "core/vm/request.h"
 #include "guest/create.h"
@@ -121,38 +122,27 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
     return ATL_OK;
 }
 
-struct uuid_search {
-    const char *uuid;
-    uint32_t except, found;
-};
-
-static void search_file(const char *path, const struct atl_file *file, void *user)
-{
-    struct uuid_search *search = user;
-    uint32_t vmid = compute_guest_vmid_from_path(path);
-    if (vmid != search->except && file->size > 0 &&
-        memmem(file->bytes, file->size, search->uuid, strlen(search->uuid)) != NULL)
-        search->found = vmid;
-}
-
 /* libvirt does not run two guests with the same UUID. */
 static void avoid_uuid_conflict(const struct restore_op *op)
 {
-    const struct compute_agent *compute = op->qemu->compute;
     Atoll__Qemu__V1__Smbios1 *smbios = op->plan.config->smbios1;
-    char folder[COMPUTE_GUEST_PATH_MAX];
     if (smbios == NULL || smbios->uuid == NULL || (op->in->config != NULL && op->in->config->smbios1 != NULL))
         return;
-    struct uuid_search search = {.uuid = smbios->uuid, .except = op->in->vmid};
-    compute_guest_folder(&compute_vm_kind, compute->options.node, folder);
-    atl_tree_cache_each(compute->tree_cache, folder, search_file, &search);
-    if (search.found == 0)
+    const uint32_t twin = compute_backup_find_twin(op->qemu->compute, op->in->vmid, smbios->uuid);
+    if (twin == 0)
         return;
     smbios->uuid = NULL;
     atl_request_warn(op->request,
-                     "smbios1: the VM gets a new UUID, because VM %" PRIu32
-                     " has that of the backup; only 'unique' also changes the MAC addresses",
-                     search.found);
+                     "smbios1: the VM gets a new UUID, because VM %" PRIu32 " has that of the backup", twin);
+}
+
+static void warn_about_macs(const struct restore_op *op)
+{
+    const Atoll__Qemu__V1__Config *config = op->plan.config;
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL)
+            compute_backup_warn_about_mac(op->qemu->compute, op->request, op->in->vmid, config->net[i]->index,
+                                          config->net[i]->value->macaddr);
 }
 
 static double datacenter_limit(const struct restore_op *op)
@@ -248,6 +238,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
     check_firewall(op);
     avoid_uuid_conflict(op);
+    warn_about_macs(op);
     compute_vm_normalize_tags(op->qemu, op->plan.config, arena);
     compute_vm_fill_macs(op->qemu, op->plan.config, arena);
     start_task(op, place);

@@ -1,0 +1,44 @@
+/* See twins.h. */
+#include "backup/twins.h"
+
+#include <string.h>
+
+#include "core/guest/guest.h"
+
+struct search {
+    const char *text;
+    uint32_t except, found;
+};
+
+static void search_file(const char *path, const struct atl_file *file, void *user)
+{
+    struct search *search = user;
+    const uint32_t vmid = compute_guest_vmid_from_path(path);
+    if (vmid != 0 && vmid != search->except && file->size > 0 &&
+        strcasestr(file->bytes, search->text) != NULL)
+        search->found = vmid;
+}
+
+uint32_t compute_backup_find_twin(const struct compute_agent *compute, uint32_t vmid, const char *text)
+{
+    const struct compute_guest_kind *const kinds[] = {&compute_vm_kind, &compute_ct_kind};
+    struct search search = {.text = text, .except = vmid};
+    for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
+        char folder[COMPUTE_GUEST_PATH_MAX];
+        compute_guest_folder(kinds[i], compute->options.node, folder);
+        atl_tree_cache_each(compute->tree_cache, folder, search_file, &search);
+    }
+    return search.found;
+}
+
+void compute_backup_warn_about_mac(const struct compute_agent *compute, struct atl_request *request,
+                                   uint32_t vmid, uint32_t index, const char *mac)
+{
+    if (mac == NULL || compute_backup_find_twin(compute, vmid, mac) == 0)
+        return;
+    atl_request_warn(
+        request,
+        "net%" PRIu32
+        ": another guest has the MAC address %s; do not run both in one network, or restore with 'unique'",
+        index, mac);
+}

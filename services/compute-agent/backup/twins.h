@@ -1,0 +1,14 @@
+/* Finds the guests of this node that have an identifier which a restored guest brings along. */
+#ifndef COMPUTE_BACKUP_TWINS_H
+#define COMPUTE_BACKUP_TWINS_H
+
+#include "compute.h"
+
+/* Returns the id of another guest than `vmid` whose configuration has this text, or 0. */
+uint32_t compute_backup_find_twin(const struct compute_agent *compute, uint32_t vmid, const char *text);
+
+/* `mac` is the address of the interface net`index`, or NULL. */
+void compute_backup_warn_about_mac(const struct compute_agent *compute, struct atl_request *request,
+                                   uint32_t vmid, uint32_t index, const char *mac);
+
+#endif
