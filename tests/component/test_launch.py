@@ -215,6 +215,16 @@ class Launch(unittest.TestCase):
         ann.wait(self.launch(300, rest=ann, image="debian-13", pool="anns"))
         ann.wait(self.launch(301, "lxc", ann, image="alpine", pool="anns", start=1, **{"disk-size": 1}))
 
+    def test_an_iso_source_launches_by_its_name(self) -> None:
+        self.server.files["/setup.iso"] = os.urandom(1 << 20)
+        self.rest.post("/cluster/image-sources", type="iso", id="setup", url=f"{self.server.url}/setup.iso")
+        self.addCleanup(self.rest.delete, "/cluster/image-sources/setup")
+        self.rest.wait(self.launch(200, image="setup", memory=256))
+        self.assertEqual(self.config(200)["ide2"].split(",")[0], "local:iso/setup.iso")
+        Path(self.folder, "template/iso/setup.iso").unlink()
+        with self.assertRaisesRegex(Exception, "does not exist; eject it from the CD drive ide2"):
+            self.rest.wait(self.rest.post(self.env.path("qemu", 200, "status", "start")))
+
     def test_windows_gets_what_it_requires(self) -> None:
         for name in ("win.iso", "virtio-win.iso"):
             Path(self.folder, "template/iso").mkdir(parents=True, exist_ok=True)

@@ -265,10 +265,13 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
         volume->format = item->drive->format != NULL ? item->drive->format : "raw";
     } else {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        struct atl_error cause = {0};
         enum atl_code code =
-            call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, item->drive->file, &info, err);
+            call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, item->drive->file, &info, &cause);
+        if (code == ATL_E_ABSENT && compute_drive_is_cdrom(item->drive))
+            return atl_fail(err, code, NULL, "%s; eject it from the CD drive %s", cause.text, item->name);
         if (code != ATL_OK)
-            return code;
+            return atl_fail(err, code, cause.field, "%s", cause.text);
         volume->path = info->path;
         volume->format =
             strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";

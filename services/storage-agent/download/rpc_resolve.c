@@ -83,16 +83,27 @@ static void set_volume(struct storage_job *job, const char *volid, enum storage_
     pb_image_resolved_set_content(op->out, storage_content_to_text(content));
 }
 
+/* The name of a VM's image can also be that of an ISO image. */
+static const char *kind_of_name(const struct resolve_op *op)
+{
+    const struct storage_catalogue *catalogue = &op->view->catalogue;
+    const bool is_iso = !op->is_container &&
+                        storage_catalogue_find(catalogue, "vm", op->in->image).source == NULL &&
+                        storage_catalogue_find(catalogue, "iso", op->in->image).source != NULL;
+    return is_iso ? "iso" : op->in->kind;
+}
+
 static void resolve_name(struct storage_job *job)
 {
     const struct resolve_op *op = job->extra;
-    struct storage_offer offer = storage_catalogue_find(&op->view->catalogue, op->in->kind, op->in->image);
+    const char *kind = kind_of_name(op);
+    struct storage_offer offer = storage_catalogue_find(&op->view->catalogue, kind, op->in->image);
     const bool is_known = offer.source != NULL || op->is_container;
     const char *storage = offer.stock == NULL && is_known ? choose_download_storage(job, offer.content) : "";
     if (storage == NULL)
         return;
     if (offer.stock == NULL) {
-        job->code = storage_view_find_current(op->view, op->in->kind, op->in->image, &offer, &job->err);
+        job->code = storage_view_find_current(op->view, kind, op->in->image, &offer, &job->err);
         if (job->code == ATL_OK)
             job->code =
                 storage_catalogue_plan(&op->view->catalogue, &offer, storage, &op->out->download, &job->err);

@@ -57,15 +57,15 @@ function listStorageTabs({ name, node, content = '', shared }: Resource): Destin
     return content.split(',').flatMap((type) => {
         const label = t.known(type);
         const address = `/storage/${encodeURIComponent(name)}/${type}?node=${node}`;
-        const upload = {
-            address: `${address}&action=upload`,
-            label: t('upload', { what: label }),
+        const transfers = (['upload', 'download'] as const).map((action) => ({
+            address: `${address}&action=${action}`,
+            label: t(action, { what: label }),
             detail,
-            terms: `upload ${type}`,
-        };
+            terms: `${action} ${type}`,
+        }));
         return [
             { address, label, detail, terms: type },
-            ...(mayUpload && UPLOADED.includes(type) ? [upload] : []),
+            ...(mayUpload && UPLOADED.includes(type) ? transfers : []),
         ];
     });
 }

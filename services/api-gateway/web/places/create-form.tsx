@@ -59,7 +59,7 @@ function propose(facts: Facts, edits: Values): Values {
     const windowsIso =
         facts.preset === 'windows-11' && stock.isos.find((iso) => presetOfIso(iso) === facts.preset);
     const image = facts.image || windowsIso || '';
-    const ofImage = imageKind === 'iso' ? presetOfIso(image) : facts.listed?.preset;
+    const ofImage = facts.listed?.preset ?? (imageKind === 'iso' && presetOfIso(image));
     const presets = facts.presets.filter(({ type }) => type === kind);
     const preset = presets.find(({ id }) => id === (edits.preset || facts.preset || ofImage)) ?? presets[0];
     return {
@@ -182,6 +182,7 @@ function Form(facts: Facts) {
     const method = `POST /nodes/{node}/launch/${kind === 'vm' ? 'qemu' : 'lxc'}`;
     const isos = (wantsDrivers: boolean) =>
         stock.isos.filter((iso) => isDriverIso(iso) === wantsDrivers).map(volumeChoice);
+    const named = facts.listed ? [{ value: facts.image, label: facts.listed.title! }] : [];
     const presets = facts.presets.filter(({ type }) => type === kind);
     return (
         <FormPage
@@ -197,7 +198,7 @@ function Form(facts: Facts) {
                 preset: presets.map(({ id, title }) => ({ value: id!, label: title! })),
                 storage: storageOptions(facts),
                 ...(facts.bridges.length > 0 && { bridge: facts.bridges }),
-                ...(imageKind === 'iso' && { image: isos(false), drivers: isos(true) }),
+                ...(imageKind === 'iso' && { image: [...named, ...isos(false)], drivers: isos(true) }),
             }}
             labels={{
                 [nameInput(facts)]: t('name'),
@@ -241,12 +242,13 @@ function Form(facts: Facts) {
 export function LaunchForm(choice: Choice) {
     const { kind, image, stock } = choice;
     const { node } = stock;
-    const imageKind = kindOfImage(kind, image);
-    const listed = stock.images.find((row) => row.kind === kind && row.id === image);
-    const needsDownload = imageKind === 'catalogue' && !listed?.volid;
+    const listed = stock.images.find((row) => row.id === image && (row.kind === 'ct') === (kind === 'ct'));
+    const imageKind = listed?.kind === 'iso' ? 'iso' : kindOfImage(kind, image);
+    const needsDownload = listed ? !listed.volid : imageKind === 'catalogue';
+    const question = { node, image, kind: listed?.kind ?? kind };
     const check = useLoad(
         `${node} ${needsDownload}`,
-        async () => needsDownload && call('GET /nodes/{node}/images/check', { node, image, kind }),
+        async () => needsDownload && call('GET /nodes/{node}/images/check', question),
     );
     const presets = useCall('GET /nodes/{node}/launch/presets', { node });
     const vmid = String(useCall('GET /cluster/nextid', {}).data ?? '');

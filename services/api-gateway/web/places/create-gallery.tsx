@@ -28,13 +28,13 @@ function addressOf({ kind, stock }: Props, params: Record<string, string>): stri
     return `/create/${kind}?${new URLSearchParams({ node: stock.node, ...params })}`;
 }
 
-function catalogueTiles(props: Props): Tile[] {
+function catalogueTiles(props: Props, kind: string = props.kind): Tile[] {
     const stateOf = ({ ctime, size }: Stock['images'][number]) => {
         if (ctime) return t('downloaded', { time: formatTime(ctime) });
         return size ? t('willDownloadSize', { size: formatBytes(size) }) : t('willDownload');
     };
     return props.stock.images
-        .filter((image) => image.kind === props.kind)
+        .filter((image) => image.kind === kind && !isDriverIso(image.id!))
         .map((image) => ({
             title: image.title!,
             detail: stateOf(image),
@@ -47,7 +47,7 @@ function catalogueTiles(props: Props): Tile[] {
 function volumeTiles(props: Props, volumes: string[]): Tile[] {
     const known = new Set(
         props.stock.images
-            .filter((image) => image.featured && image.kind === props.kind)
+            .filter((image) => image.featured && [props.kind, 'iso'].includes(image.kind!))
             .map((image) => image.volid),
     );
     return volumes
@@ -77,6 +77,7 @@ function vmShelves(props: Props): Shelf[] {
     });
     const installers = [
         tile(t('windows'), t('windowsDetail'), { preset: 'windows-11' }),
+        ...catalogueTiles(props, 'iso'),
         ...volumeTiles(props, props.stock.isos),
         tile(t('otherIso'), t('otherIsoDetail'), { preset: 'linux' }),
     ];

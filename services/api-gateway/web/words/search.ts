@@ -5,6 +5,7 @@ export const t = words(
     {
         pool: 'Pool',
         upload: 'Upload: {what}',
+        download: 'Download from a URL: {what}',
         iso: 'ISO images',
         vztmpl: 'Container templates',
         import: 'Disk images',
@@ -36,6 +37,7 @@ export const t = words(
     {
         pool: '풀',
         upload: '업로드: {what}',
+        download: 'URL에서 다운로드: {what}',
         iso: 'ISO 이미지',
         vztmpl: '컨테이너 템플릿',
         import: '디스크 이미지',

@@ -162,6 +162,20 @@ static void warn_about_nets(struct warnings *warnings, const Atoll__Qemu__V1__Co
     }
 }
 
+static void warn_about_addresses(struct warnings *warnings, const Atoll__Qemu__V1__Config *set,
+                                 const Atoll__Qemu__V1__Config *whole)
+{
+    for (size_t i = 0; i < set->n_ipconfig; i++) {
+        const uint32_t index = set->ipconfig[i]->index;
+        bool has_interface = false;
+        for (size_t k = 0; k < whole->n_net; k++)
+            has_interface = has_interface || whole->net[k]->index == index;
+        warn_if(warnings, set->ipconfig[i]->value != NULL && !has_interface,
+                atl_arena_format(warnings->arena, "ipconfig%" PRIu32, index),
+                atl_arena_format(warnings->arena, "has no effect without net%" PRIu32, index));
+    }
+}
+
 static void warn_about_options(struct warnings *warnings, const Atoll__Qemu__V1__Config *set,
                                const Atoll__Qemu__V1__Config *whole)
 {
@@ -236,6 +250,7 @@ const char *const *compute_request_ignored(const Atoll__Qemu__V1__Config *set,
     struct warnings warnings = {.arena = arena};
     if (set != NULL) {
         warn_about_nets(&warnings, set);
+        warn_about_addresses(&warnings, set, whole);
         warn_about_drives(&warnings, set, whole);
         warn_about_options(&warnings, set, whole);
         warn_about_devices(&warnings, set, whole);

@@ -221,9 +221,7 @@ enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
     if (offer->source == NULL && named != NULL && !storage_source_offers(named, named->type))
         return atl_fail(err, ATL_E_ABSENT, "image", "the source '%s' is disabled", offer->name);
     if (offer->source == NULL && named != NULL && strcmp(named->type, "iso") == 0)
-        return atl_fail(err, ATL_E_ABSENT, "image",
-                        "'%s' is an ISO image; download it with '--kind iso', and launch its volume",
-                        offer->name);
+        return atl_fail(err, ATL_E_ABSENT, "image", "'%s' is an ISO image; add '--kind iso'", offer->name);
     if (offer->source == NULL || (is_template && offer->template == NULL))
         return atl_fail(err, ATL_E_ABSENT, "image",
                         "the catalogue has no %s '%s'; 'atoll image list' shows the names and their kinds",
