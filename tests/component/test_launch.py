@@ -186,7 +186,7 @@ class Launch(unittest.TestCase):
     def test_a_refusal_comes_before_the_download(self) -> None:
         for cause, params in (("no cloud image 'debbie'", {"image": "debbie"}),
                               ("bridge 'vmbr9' does not exist", {"bridge": "vmbr9"}),
-                              ("holds the image", {"scsi0": "local:1"}), ("there are: linux, windows-11", {"preset": "mac"}),
+                              ("holds the image", {"scsi0": "local:1"}), ("choose one of linux, windows-11", {"preset": "mac"}),
                               ("storage 'far' does not exist", {"storage": "far"})):
             with self.assertRaises(ApiError) as refusal:
                 self.launch(200, **{"image": "debian-13", **params})

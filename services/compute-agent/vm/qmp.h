@@ -76,7 +76,7 @@ void compute_qmp_dismiss_job(struct compute_vm_task *worker, const char *name);
 /* Lists all block nodes. The caller puts the list. */
 ATL_MUST_CHECK enum atl_code compute_qmp_list_nodes(struct compute_vm_task *worker,
                                                     struct json_object **ret_nodes, struct atl_error *err);
-/* Removes those nodes of the list whose names begin with the prefix. */
+/* Removes each listed node whose name begins with the prefix. */
 ATL_MUST_CHECK enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *worker,
                                                       struct json_object *nodes, const char *prefix,
                                                       struct atl_error *err);

@@ -18,7 +18,7 @@ export interface ConsoleSession extends ConsoleTarget, Partial<ConsoleReport> {
     address: string;
 }
 
-/** A closed session leaves a gap, because a frame that moves in the document loads anew. */
+/** A closed session leaves a gap, because a frame that moves in the document reloads. */
 export const consoleSlots = signal<(ConsoleSession | undefined)[]>([]);
 /** The session on the screen, and the element that it covers. */
 export const shownConsole = signal<{ address: string; element: HTMLElement } | undefined>(undefined);

@@ -53,7 +53,7 @@ export interface Run {
     guests: Guest[];
     beganMs: number;
     failures: Failed<Guest>[];
-    /** The guests whose turn did not come, because the user cancelled. */
+    /** The guests that were skipped because the user cancelled. */
     skipped: Guest[];
     warned?: boolean;
     link?: string;

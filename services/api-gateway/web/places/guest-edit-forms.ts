@@ -120,7 +120,7 @@ function diskForm(guest: Guest, name: string, config: Values): Design {
     };
 }
 
-/** The inputs of a device that is no disk. The forms that add one use them too. */
+/** The inputs of a device other than a disk. The forms that add one use them too. */
 export function deviceInputs(guest: Guest, name: string, config: Values): Design {
     const first = FIRST_PARTS[stemOf(name)];
     if (!first || !fieldOf(fieldsOf(guest), name)?.parts) return { only: [name] };

@@ -127,8 +127,8 @@ static const Atoll__Qemu__V1__Preset *find_preset(const Atoll__Qemu__V1__Presets
             return preset;
         atl_buf_printf(&names, "%s%s", names.length > 0 ? ", " : "", preset->id);
     }
-    (void)atl_fail(err, ATL_E_INVALID, "preset", "there is no preset '%s'; there are: %s", facts->preset,
-                   names.data);
+    (void)atl_fail(err, ATL_E_INVALID, "preset", "preset '%s' does not exist; choose one of %s",
+                   facts->preset, names.data);
     return NULL;
 }
 
