@@ -8,8 +8,8 @@
 #include "atoll/image/v1/work.msg.h"
 #include "download/download.h"
 #include "pure/fnv.h"
-#include "source.h"
 #include "task/wait.h"
+#include "transfer/source.h"
 
 enum { RESERVE_MAX = 1 << 30, RESERVE_SHARE = 20 };
 

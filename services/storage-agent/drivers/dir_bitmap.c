@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "pure/buf.h"
-#include "run.h"
+#include "transfer/run.h"
 
 #define NAME_MEMBER "\"name\": \""
 

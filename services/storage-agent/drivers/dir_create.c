@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "run.h"
+#include "transfer/run.h"
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "
 

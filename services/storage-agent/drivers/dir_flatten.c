@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "run.h"
+#include "transfer/run.h"
 
 struct flatten_op {
     const struct storage_definition *storage;

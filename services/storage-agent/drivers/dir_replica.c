@@ -22,7 +22,7 @@
 
 #include "drivers/dir.h"
 #include "drivers/replica.h"
-#include "run.h"
+#include "transfer/run.h"
 
 #define INFIX       "@replica."
 #define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"

@@ -11,8 +11,8 @@
 #include "atoll/backup/v1/place.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
-#include "folder_copy.h"
 #include "io/fs.h"
+#include "transfer/folder_copy.h"
 
 void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
+#include "transfer/copy_job.h"
 
 struct alloc_op {
     struct storage_plan plan;

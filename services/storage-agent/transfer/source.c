@@ -1,5 +1,5 @@
 /* Probes and unpacks untrusted files; see source.h. */
-#include "source.h"
+#include "transfer/source.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include "drivers/driver.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "run.h"
+#include "transfer/run.h"
 
 enum { HOLE_BYTES = 4096, MARK_SIZE = 64 };
 

@@ -12,10 +12,10 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
 #include "core/volume_chunk.h"
-#include "folder_tar.h"
-#include "rpc_replica.h"
+#include "transfer/copy_job.h"
+#include "transfer/folder_tar.h"
+#include "volumes/rpc_replica.h"
 
 enum { MOVES_MAX = 16, ANSWER_MAX = 600, FOLDER_CHUNK = 1 << 16 /* pipe capacity */ };
 #define CHANNEL         "volume"

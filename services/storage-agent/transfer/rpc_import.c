@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
-#include "run.h"
-#include "source.h"
+#include "transfer/copy_job.h"
+#include "transfer/run.h"
+#include "transfer/source.h"
 
 /* --- copying, in a thread --- */
 

@@ -1,15 +1,15 @@
 /* The methods of Volumes that replicate; see volume.proto. */
-#include "rpc_replica.h"
+#include "volumes/rpc_replica.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "atoll/storage/v1/digest.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
 #include "drivers/replica.h"
 #include "io/block_digest.h"
 #include "io/fs.h"
+#include "transfer/copy_job.h"
 
 static struct storage_replica replica_of(const struct storage_job *job,
                                          const Atoll__Storage__V1__ReplicaRequest *params)

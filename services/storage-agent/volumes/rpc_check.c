@@ -4,8 +4,8 @@
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/damage.h"
 #include "pure/replica_record.h"
-#include "source.h"
 #include "storage.h"
+#include "transfer/source.h"
 
 /* --- Inspect, in a thread --- */
 

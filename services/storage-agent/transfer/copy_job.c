@@ -1,5 +1,5 @@
 /* Volume copies as background jobs that callers poll. */
-#include "copy_job.h"
+#include "transfer/copy_job.h"
 
 #include <errno.h>
 #include <stdio.h>

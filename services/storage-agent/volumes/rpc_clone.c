@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
-#include "run.h"
-#include "snapshot_view.h"
+#include "transfer/copy_job.h"
+#include "transfer/run.h"
+#include "volumes/snapshot_view.h"
 
 /* --- Copy --- */
 

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "rpc_replica.h"
 #include "storage.h"
+#include "volumes/rpc_replica.h"
 
 /* --- Path, Prepare and Release --- */
 

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "core/volume_chunk.h"
-#include "folder_copy.h"
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
+#include "transfer/folder_copy.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
 

@@ -1,6 +1,6 @@
 /* Snapshots of volumes, as background jobs; see volume.proto. */
 #include "atoll/storage/v1/volume.msg.h"
-#include "copy_job.h"
+#include "transfer/copy_job.h"
 
 enum action { DRAFT, TAKE, FIND, ROLL_BACK, DELETE };
 

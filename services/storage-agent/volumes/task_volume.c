@@ -9,8 +9,8 @@
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "download/download.h"
-#include "source.h"
 #include "storage.h"
+#include "transfer/source.h"
 
 enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,
                                   struct atl_arena *arena, struct storage_target *ret_target,

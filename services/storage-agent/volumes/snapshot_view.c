@@ -1,5 +1,5 @@
 /* See snapshot_view.h. */
-#include "snapshot_view.h"
+#include "volumes/snapshot_view.h"
 
 #include <errno.h>
 #include <string.h>
