@@ -78,3 +78,13 @@ const char **atl_storage_map_targets(const char *map, struct atl_arena *arena)
     targets[count] = NULL;
     return targets;
 }
+
+bool atl_storage_type_is_shared(const char *type)
+{
+    static const char *const shared[] = {"cephfs",      "cifs", "esxi", "glusterfs", "iscsi",
+                                         "iscsidirect", "nfs",  "pbs",  "rbd",       "zfs"};
+    for (size_t i = 0; i < ATL_COUNT(shared); i++)
+        if (strcmp(type, shared[i]) == 0)
+            return true;
+    return false;
+}

@@ -19,4 +19,7 @@ void atl_storage_map_check(const char *map, const char *field, struct atl_errors
 /* Returns the target storages in the order of the map, NULL-terminated. */
 const char **atl_storage_map_targets(const char *map, struct atl_arena *arena);
 
+/* True if all nodes see the same data on every storage of this type. */
+bool atl_storage_type_is_shared(const char *type);
+
 #endif

@@ -27,6 +27,8 @@ static const char *own_name(const char *volid)
         return NULL;
     const char *first = strchr(colon, '/');
     const char *second = first != NULL ? strchr(first + 1, '/') : NULL;
+    if (first != NULL && second == NULL && strncmp(colon, ":base", 5) == 0)
+        return first + 1;
     return second != NULL && guest_id(colon + 1, '/') != 0 ? second + 1 : colon + 1;
 }
 
@@ -42,6 +44,13 @@ uint32_t atl_volid_owner(const char *volid)
         if (strncmp(name, kinds[i], strlen(kinds[i])) == 0)
             return guest_id(name + strlen(kinds[i]), '-');
     return 0;
+}
+
+bool atl_volid_is_folder(const char *volid)
+{
+    const char *name = own_name(volid);
+    const char *dot = name != NULL ? strrchr(name, '.') : NULL;
+    return dot != NULL && strcmp(dot, ".subvol") == 0;
 }
 
 bool atl_volid_same(const char *left, const char *right)

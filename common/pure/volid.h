@@ -11,6 +11,9 @@
  */
 uint32_t atl_volid_owner(const char *volid);
 
+/* Is the volume a folder instead of an image or a device? */
+bool atl_volid_is_folder(const char *volid);
+
 /* Do both ids mean one volume? A linked clone can be written with or without its base. */
 bool atl_volid_same(const char *left, const char *right);
 

@@ -24,11 +24,13 @@ MEMORY_MAX = {"api-gateway": "2G"}
 DESCRIPTIONS = {"config-store": "state and identity", "compute-agent": "virtual machines and containers",
                 "storage-agent": "storages and volumes", "sdn-agent": "networks", "watchdog": "feeds the machine's watchdog",
                 "ha-lrm": "local high availability agent", "ha-crm": "high availability manager",
-                "backup-agent": "backups and replication", "api-gateway": "REST API"}
-# Services that leave processes behind when they stop: tasks, monitors, dnsmasq.
-KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "sdn-agent", "backup-agent"}
+                "backup-agent": "backups and replication", "api-gateway": "REST API",
+                "storage-worker": "storage drivers that need root"}
+# Services that leave processes behind when they stop: tasks, monitors, dnsmasq, FUSE servers.
+KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "storage-worker", "sdn-agent", "backup-agent"}
 # Units that start before a service and stop after it, because the service needs them to shut down cleanly.
-AFTER = {"compute-agent": ["libvirtd.service"], "ha-crm": ["atoll-config-store.service"],
+AFTER = {"compute-agent": ["libvirtd.service"], "storage-agent": ["atoll-storage-worker.service"],
+         "ha-crm": ["atoll-config-store.service"],
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service"]}
 # Stop timeouts. ha-lrm waits for the manager to freeze its resources, and for migrating guests.
 STOP_S = {"ha-lrm": 330}
@@ -50,8 +52,11 @@ SANDBOX = {
     "config-store": ["ProtectSystem=yes", "ProtectHome=yes", "PrivateTmp=yes"],
     "sdn-agent": ["NoNewPrivileges=yes", "ProtectHome=yes", "ProtectClock=yes", "ProtectKernelModules=yes",
                   "LockPersonality=yes", "MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"],
-    "storage-agent": ["NoNewPrivileges=yes", "ProtectClock=yes", "ProtectKernelModules=yes", "LockPersonality=yes",
+    # ProtectClock would also deny all devices, and thus the volumes.
+    "storage-agent": ["NoNewPrivileges=yes", "SystemCallFilter=~@clock", "ProtectKernelModules=yes", "LockPersonality=yes",
                       "MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"],
+    # The host must see its mounts, and its tools load kernel modules.
+    "storage-worker": ["SystemCallFilter=~@clock @reboot @swap", "SystemCallErrorNumber=EPERM", "LockPersonality=yes"],
     # A backup store can lie in any folder that the service's user owns. Its tasks outlive it, so it has no private /tmp.
     "backup-agent": [*without("ProtectSystem", "ProtectHome", "PrivateTmp"), "ProtectSystem=full"],
     # Fence agents run in the same sandbox. They need only the network and files in /tmp.

@@ -8,9 +8,11 @@ target_include_directories(storage_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
 atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_create.c drivers/dir_remove.c
   drivers/dir_snapshot.c drivers/dir_clone.c drivers/dir_backup.c drivers/dir_bitmap.c drivers/dir_download.c
   drivers/dir_flatten.c drivers/dir_replica.c drivers/pbs.c
+  drivers/device.c drivers/device_create.c drivers/mounted.c worker/client.c worker/health.c worker/holders.c
+  transfer/zeros.c
   transfer/folder_copy.c transfer/folder_copy_data.c transfer/folder_tar.c transfer/run.c transfer/source.c
   LIBS storage_agent_core atl_failed_logs atl_pbs atl_io Threads::Threads)
-atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c
+atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_scan.c
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c
   transfer/copy_job.c transfer/rpc_import.c transfer/rpc_move.c
   volumes/rpc_alloc.c volumes/rpc_check.c volumes/rpc_clone.c volumes/rpc_path.c volumes/rpc_replica.c

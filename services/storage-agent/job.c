@@ -4,9 +4,21 @@
 #include <string.h>
 
 #include "backup/server.h"
+#include "core/secrets.h"
+#include "drivers/mounted.h"
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
+
+/* Each request to storage-worker has the credential, so a changed one takes effect at once. */
+static void read_credential(const struct storage_agent *agent, struct storage_definition *storage,
+                            struct atl_arena *arena)
+{
+    const char *path = storage_credential_path(storage->type_name, storage->id, arena);
+    const struct atl_file *file = path != NULL ? atl_tree_cache_get(agent->tree_cache, path) : NULL;
+    storage->secrets.credential =
+        file != NULL ? storage_credential_read(storage->type_name, file->bytes, file->size, arena) : "";
+}
 
 enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_arena *arena,
                                   struct storage_config *ret_config, struct atl_error *err)
@@ -18,7 +30,10 @@ enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_
     size_t size = file != NULL ? file->size : 0;
     /* Copy the text, because the tree cache may change while a thread reads it. */
     const char *text = size > 0 ? atl_arena_copy(arena, file->bytes, size) : NULL;
-    return storage_config_read(text, size, arena, ret_config, err);
+    const enum atl_code code = storage_config_read(text, size, arena, ret_config, err);
+    for (size_t i = 0; code == ATL_OK && i < ret_config->count; i++)
+        read_credential(agent, &ret_config->storages[i], arena);
+    return code;
 }
 
 struct storage_job *storage_job_new(struct storage_agent *agent, struct atl_request *request,
@@ -83,6 +98,7 @@ static void run_job(struct atl_pool_job *pool_job)
 {
     struct storage_job *job = (struct storage_job *)pool_job;
     job->act(job);
+    storage_mounted_leave();
 }
 
 static void on_job_done(struct atl_pool_job *pool_job)
@@ -139,7 +155,8 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
     if (job->code != ATL_OK)
         return job->code;
     if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
-        job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume))
+        (job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
+         job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES)))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, field, "a storage of type '%s' has no volume like '%s'",
                      job->storage->type_name, job->volume.name);

@@ -5,9 +5,11 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/server.h"
+#include "core/secrets.h"
 #include "pure/codec.h"
 #include "storage.h"
 #include "tree/txn.h"
+#include "worker/worker.h"
 
 #define FILE_PATH "storage.cfg"
 
@@ -19,6 +21,29 @@ static bool is_server(const char *type)
 {
     const struct storage_driver *driver = storage_driver_find(type);
     return driver != NULL && driver->is_backup_server;
+}
+
+/* Moves the password or the keyring out of the settings, and into the job. Returns the other settings. */
+static Atoll__Storage__V1__Config *take_credential(struct storage_job *job, const char *type, const char *id,
+                                                   Atoll__Storage__V1__Config *given, const char *removed)
+{
+    const char *path = storage_credential_path(type, id, &job->arena);
+    if (path == NULL)
+        return given;
+    const bool is_ceph = strncmp(path, STORAGE_CEPH_SECRETS, strlen(STORAGE_CEPH_SECRETS)) == 0;
+    const struct atl_list names = atl_list_from_text(removed, &job->arena);
+    if (atl_list_has(&names, is_ceph ? "keyring" : "password"))
+        job->credential_path = path;
+    if (given == NULL)
+        return NULL;
+    Atoll__Storage__V1__Config *settings = atl_arena_copy(&job->arena, given, sizeof *given);
+    char **secret = is_ceph ? &settings->keyring : &settings->password;
+    if (*secret != NULL) {
+        job->credential_path = path;
+        job->credential = is_ceph ? *secret : atl_arena_format(&job->arena, "password=%s\n", *secret);
+    }
+    *secret = NULL;
+    return settings;
 }
 
 /* An edit of storage.cfg. Lives in the job's arena. */
@@ -54,6 +79,11 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     atl_txn_put(txn, FILE_PATH, text.length > 0 ? text.data : "", text.length);
     if (job->extra != NULL)
         storage_server_write(job, job->extra, txn);
+    if (job->credential != NULL)
+        atl_txn_put(txn, job->credential_path, job->credential, strlen(job->credential));
+    else if (job->credential_path != NULL &&
+             atl_tree_cache_get(job->agent->tree_cache, job->credential_path) != NULL)
+        atl_txn_delete(txn, job->credential_path);
     return ATL_OK;
 }
 
@@ -116,12 +146,12 @@ static bool changes_setting(struct storage_job *job, const struct storage_defini
     return before == NULL || strcmp(before, after) != 0;
 }
 
-/* The agent reads and writes any folder for the users of a storage. */
+/* These settings reach into the host: any folder, any mount option, any program, any volume group. */
 static enum atl_code check_folders(struct storage_job *job, const struct storage_definition *storage,
                                    const Atoll__Storage__V1__Config *set, const char *removed)
 {
     static const char *const modify[] = {"Sys.Modify", NULL};
-    static const char *const names[] = {"path", "content-dirs"};
+    static const char *const names[] = {"path", "content-dirs", "options", "plugin", "vgname"};
     struct atl_error cause = {0};
     if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
                                &cause) == ATL_OK)
@@ -164,8 +194,11 @@ static void on_activated(struct storage_job *job)
 /* Creates the folders before the storage is added, so that a failure leaves the tree unchanged. */
 static void activate_new(struct storage_job *job)
 {
+    storage_health_forget(job->storage->id); /* an earlier attempt may have failed */
     job->code = job->extra != NULL ? storage_server_probe(job, job->extra)
                                    : job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK && job->driver->set_up != NULL)
+        (void)!job->driver->set_up(job->storage, NULL); /* a share may be read-only */
 }
 
 /* Replaces the job's input with a copy that has no secrets. */
@@ -182,6 +215,23 @@ static void prepare_new_server(struct storage_job *job)
                      "property is missing and it is not optional");
 }
 
+static void prepare_new_credential(struct storage_job *job)
+{
+    Atoll__Storage__V1__CreateRequest *create = atl_arena_copy(&job->arena, job->input, sizeof *create);
+    create->config = take_credential(job, create->type, create->storage, create->config, NULL);
+    job->input = &create->base;
+}
+
+/* Without one in the request, the storage uses a file that an administrator has put into the tree. */
+static void give_credential(struct storage_job *job, struct storage_definition *storage)
+{
+    const char *path = storage_credential_path(storage->type_name, storage->id, &job->arena);
+    const struct atl_file *file = path != NULL ? atl_tree_cache_get(job->agent->tree_cache, path) : NULL;
+    const char *text = job->credential != NULL ? job->credential : file != NULL ? file->bytes : "";
+    storage->secrets.credential =
+        storage_credential_read(storage->type_name, text, strlen(text), &job->arena);
+}
+
 void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct storage_job *job = storage_job_new(user, request, input, NULL);
@@ -193,6 +243,8 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
     job->code = check_folders(job, NULL, create->config, NULL);
     if (job->code == ATL_OK && is_server(create->type))
         prepare_new_server(job);
+    else
+        prepare_new_credential(job);
     if (job->code == ATL_OK)
         job->code = add_storage(job, &change);
     if (job->code == ATL_OK) /* parse the new text to get the storage with its defaults */
@@ -204,6 +256,7 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
         return;
     }
     storage_read_secrets(job->agent, &job->config, &job->arena);
+    give_credential(job, &job->config.storages[job->config.count - 1]);
     Atoll__Storage__V1__CreateReply *reply = pb_storage_create_reply_new(&job->arena);
     reply->storage = create->storage;
     reply->type = create->type;
@@ -247,6 +300,10 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
         copy->config = change->settings;
         job->input = &copy->base;
         job->extra = change;
+    } else if (storage != NULL) {
+        Atoll__Storage__V1__UpdateRequest *copy = atl_arena_copy(&job->arena, update, sizeof *copy);
+        copy->config = take_credential(job, storage->type_name, storage->id, update->config, update->delete_);
+        job->input = &copy->base;
     }
     if (job->code != ATL_OK)
         storage_job_fail(job);
@@ -274,6 +331,8 @@ void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *inp
         change->removes_storage = true;
         job->extra = change;
     }
+    if (storage != NULL)
+        job->credential_path = storage_credential_path(storage->type_name, storage->id, &job->arena);
     begin_edit(job, remove_storage, NULL);
 }
 

@@ -12,6 +12,7 @@
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
 enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
 enum { CLONE_THREADS = 64, SNAPSHOT_THREADS = 64, FETCH_THREADS = 16, DOWNLOADS_MAX = 16 };
+#define TIDY_PERIOD (10 * ATL_SECOND)
 
 /* Removing a volume must work when the disk is full. */
 static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
@@ -74,6 +75,32 @@ static void sweep_once(struct storage_agent *agent)
     start_sweep(agent, sweep_storages);
 }
 
+static void tidy_storages(struct storage_job *job)
+{
+    for (size_t i = 0; i < job->config.count; i++) {
+        const struct storage_driver *driver = find_own_driver(job, &job->config.storages[i]);
+        if (driver != NULL && driver->tidy != NULL)
+            driver->tidy(&job->config.storages[i]);
+    }
+}
+
+static void on_tidied(struct storage_job *job)
+{
+    job->agent->is_tidying = false;
+    storage_job_free(job);
+}
+
+static void start_tidying(void *user)
+{
+    struct storage_agent *agent = user;
+    struct storage_job *job = agent->is_tidying ? NULL : storage_job_new(agent, NULL, NULL, NULL);
+    if (job == NULL)
+        return;
+    agent->is_tidying = true;
+    job->finish = on_tidied;
+    storage_job_submit(job, tidy_storages);
+}
+
 static void on_task_change(const struct atl_task_info *info, void *user)
 {
     struct storage_agent *agent = user;
@@ -134,11 +161,12 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .secret_specs = secret_specs,
                                       .user = agent};
     storage_driver_set_node(program->node);
+    storage_driver_set_folders(program->run_dir, program->state_dir);
     agent->tree_cache = atl_tree_cache_open(
-        agent->bus,
-        (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg", "priv/storage/",
-                              "corosync.conf", "nodes/", "jobs.cfg", "datacenter.cfg", STORAGE_SOURCES_FILE,
-                              "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
+        agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg",
+                                          "priv/storage/", "priv/ceph/", "corosync.conf", "nodes/",
+                                          "jobs.cfg", "datacenter.cfg", STORAGE_SOURCES_FILE,
+                                          "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){
@@ -154,6 +182,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
     agent->sweeper = storage_sweeper_new(agent);
+    agent->tidy_timer = atl_loop_timer(agent->loop, TIDY_PERIOD, TIDY_PERIOD, start_tidying, agent);
     enum atl_code code = atl_tasks_open(&tasks, &agent->tasks, err);
     if (code == ATL_OK)
         code = storage_uploads_new(agent, &agent->uploads, err);
@@ -163,6 +192,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     atl_tree_cache_on_change(agent->tree_cache, "storage.cfg", on_config_change, agent);
     storage_serve_snippets(agent);
     storage_serve_path(agent);
+    storage_serve_scans(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
     storage_serve_backups(agent);
@@ -193,6 +223,7 @@ void storage_stop(void *self)
     /*
      * Stop the threads first, because they use the data freed below. Their requests end when the bus closes.
      */
+    atl_timer_free(agent->tidy_timer);
     (void)atl_pool_free(&agent->pool);
     (void)atl_pool_free(&agent->backup_pool);
     (void)atl_pool_free(&agent->fetch_pool);

@@ -43,6 +43,8 @@ struct storage_agent {
     struct storage_pusher *pusher;
     struct storage_sweeper *sweeper;
     struct atl_edits *edits;
+    struct atl_timer *tidy_timer;
+    bool is_tidying;
     unsigned int checks; /* running cluster checks */
     bool swept;          /* the sweep for leftovers was started */
 };
@@ -60,6 +62,8 @@ struct storage_job {
     void (*act)(struct storage_job *job);    /* in a thread: fills output, or code and err */
     void (*finish)(struct storage_job *job); /* in the loop, instead of storage_job_end(); may be NULL */
     void *extra;                             /* lives in the arena */
+    const char *credential_path;             /* an edit of storage.cfg changes this file too; may be NULL */
+    const char *credential;                  /* its new text; NULL: it is deleted */
     bool is_slow;                            /* runs in the backup pool */
     struct atl_pool *pool;                   /* runs there instead; may be NULL */
     enum atl_code code;
@@ -131,6 +135,7 @@ const char *storage_address(const struct storage_agent *agent);
 /* Methods: rpc_node.c serves the service Storage, rpc_volume.c the service Volumes. */
 void storage_serve_snippets(struct storage_agent *agent); /* rpc_snippet.c */
 void storage_serve_path(struct storage_agent *agent);     /* rpc_path.c */
+void storage_serve_scans(struct storage_agent *agent);    /* worker/rpc_scan.c */
 void storage_serve_storage(struct storage_agent *agent);
 void storage_serve_volumes(struct storage_agent *agent);
 void storage_serve_backups(struct storage_agent *agent); /* backup/rpc_places.c */

@@ -81,6 +81,7 @@ LONG = {
     "component.sdn_network": LongTest(30, (SDN,)),
     "component.shell_scripts": LongTest(90, ("services/cli/", COMPUTE + "local/", COMPUTE + "core/local/")),
     "component.storage_node": LongTest(20, (STORAGE,)),
+    "component.storage_types": LongTest(400, (STORAGE, "services/storage-worker/", "tools/storage-plugin/")),
     "component.tasks": LongTest(40, ("common/task/", COMPUTE + "node/")),
     "component.tenants": LongTest(120, (COMPUTE, STORAGE, "common/task/")),
     "component.vm": LongTest(110, VM),

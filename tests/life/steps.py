@@ -6,8 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from model import BLOCKS, Life, Moments, Snapshot, after_write, choose_write, without
+from storages import STORAGES
 from support.wait import wait_for_api
-from world import LIMIT_S, STORAGES, Refused, VmWorld, World
+from world import LIMIT_S, Refused, VmWorld, World
 
 NEVER = "2200-01-01"  # a new replication job runs once; after that only a step starts a run
 
@@ -101,10 +102,10 @@ class Step:
 
     def add_disk(self) -> Life | None:
         name = f"scsi{self.chance.randrange(1, 3)}"
-        if not self.is_vm or name in self.life.disks:
+        if not isinstance(self.world, VmWorld) or name in self.life.disks:
             return None
         return self.do(self.life.with_disks({**self.life.disks, name: (0,) * BLOCKS}), "post", "config",
-                       **{name: VmWorld.NEW_DISK})
+                       **{name: self.world.new_disk})
 
     def delete_disk(self) -> Life | None:
         name = max(self.life.disks)
@@ -127,7 +128,7 @@ class Step:
     def move(self) -> Life | None:
         name = self.chance.choice(sorted(self.life.disks)) if self.is_vm else "rootfs"
         storage = next(one for one in STORAGES if not self.world.settings(self.life)[name].startswith(one))
-        where = {"disk": name, "format": "qcow2"} if self.is_vm else {"volume": name}
+        where = {"disk": name, "format": self.world.format_on(storage)} if self.is_vm else {"volume": name}
         self.while_writing(self.world.path(self.life, "move_disk" if self.is_vm else "move_volume"), storage=storage,
                            delete=int(not self.life.snapshots), **where)
         return self.life
@@ -213,7 +214,7 @@ class Step:
 
     def replicate(self) -> Life | None:
         life, target = self.life, self.other_node()
-        if self.world.is_shared or life.state == "hibernated":
+        if self.world.is_shared or not self.world.has_files or life.state == "hibernated":
             return None
         if self.has_job():
             self.wait_for_job(life, f"n{target}")
@@ -261,7 +262,8 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((
     r"is locked \(suspended\)", "already used", "needs the volume", "is a linked clone", "running container", "hibernated",
-    "snapshot .* on a local disk while the guest is running")))
+    "snapshot .* on a local disk while the guest is running", "only to the newest snapshot",
+    "cannot be migrated.*delete the snapshot first", "only a running VM can change its format")))
 
 
 def is_documented(refusal: Refused) -> bool:

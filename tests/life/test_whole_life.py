@@ -4,6 +4,7 @@
 A failure prints the seed and the shortest sequence that still fails. Without options, the program runs the gate's lives.
 """
 import argparse
+import contextlib
 import os
 import random
 import shutil
@@ -16,20 +17,16 @@ from typing import NamedTuple
 import support_path  # noqa: F401
 from model import Life
 from steps import OPERATIONS, Step, is_documented
+from storages import KINDS, STORAGES, Folders
 from support.paths import TOP
 from support.skips import require_root
 from support.testbed import Testbed
 from support.wait import wait_for, wait_for_api
-from world import LIMIT_S, STORAGES, CtWorld, Refused, VmWorld, World
+from world import LIMIT_S, CtWorld, Refused, VmWorld, World
 
 STEPS = 24
 SHRINK_S = 180
 GATE_LIVES = (("vm", 1), ("vm", 2), ("ct", 3))
-# The settings of the two storages, by type. A new storage type adds a line here.
-STORAGE_TYPES = {
-    "dir": lambda name, pool: {"type": "dir", "path": f"/srv/{name}"},
-    "shared-dir": lambda name, pool: {"type": "dir", "path": os.path.join(pool, name), "shared": 1},
-}
 
 
 class Planned(NamedTuple):
@@ -127,23 +124,22 @@ def lives(options: argparse.Namespace) -> Iterator[tuple[str, int]]:
         seed += 1
 
 
-def set_up(testbed: Testbed, pool: str, storage_type: str) -> bool:
-    """Returns whether the storages are shared."""
+def set_up(testbed: Testbed, pool: str, kind: str, clean_up: contextlib.ExitStack) -> Folders:
     testbed.up(3)
     testbed.make_cluster()
     testbed.upload_images()
     rest = testbed.rest(1)
+    storages = KINDS[kind](testbed, pool, clean_up)
     for name in STORAGES:
-        rest.post("/storage", storage=name, content="images,rootdir", **STORAGE_TYPES[storage_type](name, pool))
+        rest.post("/storage", storage=name, content="images,rootdir", **storages.settings(name))
     rest.post("/storage", storage="archives", type="dir", path=os.path.join(pool, "archives"), shared=1, content="backup")
-    return "shared" in STORAGE_TYPES[storage_type]("", pool)
+    return storages
 
 
-def run(testbed: Testbed, pool: str, options: argparse.Namespace) -> int:
-    is_shared = set_up(testbed, pool, options.storage)
+def run(storages: Folders, options: argparse.Namespace) -> int:
     failures = 0
     for kind, seed in lives(options):
-        world = VmWorld(testbed, pool, is_shared, seed % 2 == 0) if kind == "vm" else CtWorld(testbed, pool, is_shared)
+        world = VmWorld(storages, seed % 2 == 0) if kind == "vm" else CtWorld(storages)
         began = time.monotonic()
         failure = live(world, plan(seed))
         print(f"{kind}, seed {seed}: {'FAILED' if failure else 'ok'} after {time.monotonic() - began:.0f} s", flush=True)
@@ -159,7 +155,7 @@ def run(testbed: Testbed, pool: str, options: argparse.Namespace) -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--storage", choices=STORAGE_TYPES, default="dir")
+    parser.add_argument("--storage", choices=KINDS, default="dir")
     parser.add_argument("--kind", choices=("vm", "ct"), help="default: by the seed")
     parser.add_argument("--seed", type=int, help="of the first life")
     parser.add_argument("--minutes", type=float, default=0, help="continue with the next seeds for this time")
@@ -170,11 +166,10 @@ def main() -> int:
     pool = tempfile.mkdtemp(prefix="atoll-life-", dir="/var/tmp")
     os.chmod(pool, 0o755)
     testbed = Testbed("life" + os.urandom(3).hex(), options.build)
-    try:
-        return run(testbed, pool, options)
-    finally:
-        testbed.down()
-        shutil.rmtree(pool, ignore_errors=True)
+    with contextlib.ExitStack() as clean_up:
+        clean_up.callback(shutil.rmtree, pool, ignore_errors=True)
+        clean_up.callback(testbed.down)
+        return run(set_up(testbed, pool, options.storage, clean_up), options)
 
 
 if __name__ == "__main__":

@@ -8,14 +8,13 @@ from pathlib import Path
 from typing import Any
 
 from model import BLOCK, BLOCKS, Life, Write, content
+from storages import STORAGES, Folders
 from support.deploy import guests
 from support.rest import ApiError, Rest
-from support.testbed import Testbed
 from support.testbed_guests import Container, task_log
 from support.wait import wait_for_api
 
 LIMIT_S = 180  # only ends a wait that would never end
-STORAGES = ("one", "two")
 
 
 class Refused(Exception):
@@ -26,8 +25,10 @@ class World:
     """The parts that are the same for VMs and containers."""
     kind = ""
 
-    def __init__(self, testbed: Testbed, pool: str, is_shared: bool) -> None:
-        self.testbed, self.pool, self.is_shared = testbed, pool, is_shared
+    def __init__(self, storages: Folders) -> None:
+        self.storages = storages
+        self.testbed, self.pool, self.is_shared = storages.testbed, storages.pool, storages.is_shared
+        self.has_files = all(map(storages.has_files, STORAGES))
 
     def rest(self, life: Life) -> Rest:
         return self.testbed.rest(life.node)
@@ -76,7 +77,14 @@ class World:
             return not active and self.settings(life).get("lock", "suspended") == "suspended"
         wait_for_api(f"guest {life.vmid} to be unlocked", LIMIT_S, is_quiet, 0.05)
 
+    def format_on(self, storage: str) -> str:
+        return "qcow2" if self.storages.has_files(storage) else "raw"
+
     # --- the comparison ---
+
+    def digest(self, data: bytes) -> str:
+        """A device that was rounded up ends with more zeros."""
+        return hashlib.md5(data if self.has_files or self.kind == "lxc" else data.rstrip(b"\0")).hexdigest()
 
     def snapshot_names(self, life: Life) -> set[str]:
         return {row["name"] for row in self.rest(life).get(self.path(life, "snapshot"))} - {"current"}
@@ -98,7 +106,7 @@ class World:
                 rows = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content", vmid=life.vmid)
                 found += [f"{row['volid']} on n{node}" for row in rows
                           if row["content"] != "backup" and "-kept-" not in row["volid"]
-                          and (node != life.node or row["volid"].split("/")[-1] not in str(texts))]
+                          and (node != life.node or re.split("[:/]", row["volid"])[-1] not in str(texts))]
         return found
 
     def compare(self, life: Life) -> Life | str:
@@ -115,7 +123,7 @@ class World:
         if sums is None:
             return life
         for disks in life.moments:
-            if sums == {name: hashlib.md5(content(disk)).hexdigest() for name, disk in disks.items()}:
+            if sums == {name: self.digest(content(disk)) for name, disk in disks.items()}:
                 return life.with_disks(disks)
         return f"the disks {sorted(sums)} hold none of these: {life.moments}"
 
@@ -146,17 +154,17 @@ class World:
 class VmWorld(World):
     """The VM boots nothing. Its writes go through QEMU's block layer, as those of a guest do."""
     kind = "qemu"
-    NEW_DISK = f"one:{BLOCKS * BLOCK / (1 << 30):.10f},format=qcow2,discard=on"
 
-    def __init__(self, testbed: Testbed, pool: str, is_shared: bool, has_iothread: bool) -> None:
-        super().__init__(testbed, pool, is_shared)
+    def __init__(self, storages: Folders, has_iothread: bool) -> None:
+        super().__init__(storages)
+        self.new_disk = f"one:{BLOCKS * BLOCK / (1 << 30):.10f},format={self.format_on('one')},discard=on"
         self.has_iothread = has_iothread
 
     def create(self, vmid: int) -> Life:
         life = Life(vmid, 1, ({"scsi0": (0,) * BLOCKS},))
         controller, option = ("virtio-scsi-single", ",iothread=1") if self.has_iothread else ("virtio-scsi-pci", "")
         self.finish(life, self.begin(life, "post", "/nodes/n1/qemu", vmid=vmid, memory=32, vga="none",
-                                     scsihw=controller, scsi0=self.NEW_DISK + option))
+                                     scsihw=controller, scsi0=self.new_disk + option))
         return life
 
     def write(self, life: Life, write: Write) -> None:
@@ -170,11 +178,8 @@ class VmWorld(World):
         for name, value in self.settings(life).items():
             if not re.fullmatch(r"scsi\d+", name):
                 continue
-            volid = value.split(",")[0]
-            content = f"/nodes/n{life.node}/storage/{volid.split(':')[0]}/content"
-            volume = self.rest(life).get(f"{content}/{volid.replace('/', '%2F')}")
-            self.testbed.exec(life.node, "qemu-img", "convert", "-U", "-f", volume["format"], "-O", "raw", volume["path"], flat)
-            sums[name] = hashlib.md5(Path(flat).read_bytes()).hexdigest()
+            self.storages.export(life.node, value.split(",")[0], flat)
+            sums[name] = self.digest(Path(flat).read_bytes())
         return sums
 
     def count_instances(self, life: Life) -> int:

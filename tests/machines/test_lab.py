@@ -67,7 +67,7 @@ class Smoke(unittest.TestCase):
         self.assert_units_active()
         users = dict(line.split() for line in self.shell("ps -eo comm:20,user:20 --no-headers | grep ^atoll-").splitlines())
         as_root = {name for name, user in users.items() if user == "root"}
-        self.assertEqual(as_root, {"atoll-compute-a", "atoll-watchdog"}, users)
+        self.assertEqual(as_root, {"atoll-compute-a", "atoll-storage-w", "atoll-watchdog"}, users)
         for unit in UNITS:
             shown = dict(line.split("=", 1) for line in self.shell(
                 f"systemctl show {unit} -p WatchdogUSec -p Type -p NRestarts -p UnitFileState").splitlines())

@@ -10,12 +10,27 @@ DIR_SETTINGS = """path content-dirs nodes shared disable content prune-backups f
                   preallocation create-base-path create-subdirs is_mountpoint""".split()
 PBS_SETTINGS = """server port datastore namespace username password fingerprint encryption-key master-pubkey nodes
                   disable content prune-backups max-protected-backups bwlimit""".split()
+ANY = "nodes disable content bwlimit".split()
+FILES = [*ANY, *"path content-dirs prune-backups max-protected-backups mkdir create-base-path create-subdirs".split()]
+IMAGES = [*FILES, "format", "preallocation"]
+STORAGES = {
+    "dir": DIR_SETTINGS,
+    "nfs": [*IMAGES, "server", "export", "options"],
+    "cifs": [*IMAGES, *"server share subdir username password domain smbversion options".split()],
+    "glusterfs": [*IMAGES, "server", "server2", "volume"],
+    "cephfs": [*FILES, *"monhost username keyring subdir fs-name fuse options".split()],
+    "rbd": [*ANY, *"monhost pool data-pool namespace username keyring krbd".split()],
+    "lvmthin": [*ANY, "vgname", "thinpool"],
+    "lvm": [*ANY, *"vgname saferemove saferemove-stepsize tagged_only".split()],
+    "pbs": PBS_SETTINGS,
+    "plugin": [*ANY, *"plugin shared path server port pool username password options".split()],
+}
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]
 RULES = {"node-affinity": [*RULE_SETTINGS, "nodes", "strict"], "resource-affinity": [*RULE_SETTINGS, "affinity"]}
 
 # For each message: the types that are implemented, and the fields of each.
 VARIANTS = {
-    "atoll.storage.v1.Config": {"dir": DIR_SETTINGS, "pbs": PBS_SETTINGS},
+    "atoll.storage.v1.Config": STORAGES,
     "atoll.ha.v1.AddRuleRequest": RULES,
     "atoll.ha.v1.SetRuleRequest": RULES,
 }

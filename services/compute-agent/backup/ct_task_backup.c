@@ -33,6 +33,7 @@ struct backup_op {
     struct compute_archive archive;
     enum method method;
     const char *snapshot;
+    bool has_device; /* a volume has no folder for other files */
     bool was_frozen; /* by the user */
     bool has_paused; /* the hook script has seen the pause */
     atl_ns frozen_at;
@@ -111,7 +112,8 @@ static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
             compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
         if (code != ATL_OK)
             return code;
-        takes_snapshot = takes_snapshot && info->snapshots != NULL && strcmp(info->snapshots, "copy") == 0;
+        takes_snapshot = takes_snapshot && info->snapshots != NULL;
+        op->has_device = op->has_device || info->grows_outside;
         op->transfer.total_bytes += info->used_bytes;
         if (info->is_base)
             pb_lxc_mount_set_ro(mount, true);
@@ -201,10 +203,27 @@ static enum atl_code snapshot_volumes(struct compute_ct_task *worker, enum compu
     return code;
 }
 
+static enum atl_code read_from_snapshot(struct backup_op *op, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
+    for (size_t i = 0; i < spec->n_volume; i++) {
+        Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        const char *volume = compute_ct_slot_volume(&op->worker->doc, mount->slot);
+        const enum atl_code code =
+            compute_guest_prepare_volume(&op->worker->guest, volume, op->snapshot, &info, err);
+        if (code != ATL_OK)
+            return code;
+        mount->source = info->path;
+        if (info->grows_outside)
+            pb_lxc_mount_set_ro(mount, true);
+    }
+    return ATL_OK;
+}
+
 static enum atl_code take_snapshot(struct backup_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
     atl_task_log(worker->task, "taking the storage snapshot '%s'", op->snapshot);
     enum atl_code code = compute_ct_quiesce_images(worker, is_backed_up, worker, COMPUTE_CT_SYNC, err);
     if (code == ATL_OK)
@@ -218,11 +237,9 @@ static enum atl_code take_snapshot(struct backup_op *op, struct atl_error *err)
     compute_crash_at_step(worker->task, "ct-backup-snapshot-taken");
     if (code == ATL_OK)
         code = compute_ct_quiesce_images(worker, is_backed_up, worker, COMPUTE_CT_RELEASE, err);
-    for (size_t i = 0; i < spec->n_volume; i++) { /* a snapshot of the kind "copy" lies next to its volume */
-        Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
-        mount->source = atl_arena_format(&worker->arena, "%s@%s", mount->source, op->snapshot);
-    }
-    return code == ATL_OK ? pause_container(op, false, err) : code;
+    if (code == ATL_OK)
+        code = pause_container(op, false, err);
+    return code == ATL_OK ? read_from_snapshot(op, err) : code;
 }
 
 /* The scratch file has no name. By default it lies on the root volume's storage, like a snapshot. */
@@ -230,7 +247,7 @@ static enum atl_code open_scratch(struct backup_op *op, struct atl_error *err)
 {
     const Atoll__Lxc__V1__Mount *root = op->transfer.spec->volume[0]->mount;
     const char *folder = op->backup->tmpdir;
-    if (folder == NULL && strncmp(root->source, "/dev/", 5) == 0)
+    if (folder == NULL && op->has_device)
         folder = "/var/tmp";
     if (folder == NULL)
         folder = atl_arena_strndup(&op->worker->arena, root->source,

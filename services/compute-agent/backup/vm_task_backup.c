@@ -89,6 +89,15 @@ static enum atl_code add_source(struct backup *backup, const struct compute_disk
     return code;
 }
 
+/* For a disk that the backup reads by its path. QEMU exports the others. */
+static enum atl_code prepare_source(struct compute_vm_task *worker, const struct compute_vm_source *source,
+                                    struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const char *volid = source->disk->volid;
+    return volid[0] != '/' ? compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err) : ATL_OK;
+}
+
 static enum atl_code read_firewall(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_task *worker = backup->worker;
@@ -206,7 +215,9 @@ static enum atl_code copy_firmware(struct backup *backup, const struct compute_v
                                    struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
-    enum atl_code code = atl_fs_read(source->path, FIRMWARE_MAX, NULL, &content, err);
+    enum atl_code code = prepare_source(backup->worker, source, err);
+    if (code == ATL_OK)
+        code = atl_fs_read(source->path, FIRMWARE_MAX, NULL, &content, err);
     if (code != ATL_OK)
         return code;
     ATL_CLOSE_AT_EXIT int fd = memfd_create(source->disk->name, MFD_CLOEXEC);
@@ -270,7 +281,9 @@ static enum atl_code open_stopped(struct backup *backup, struct compute_vm_sourc
     const bool is_raw = strcmp(source->format, "raw") == 0;
     if (is_raw && strcmp(source->disk->name, "tpmstate0") == 0)
         return copy_firmware(backup, source, err);
-    enum atl_code code = is_raw ? ATL_OK : compute_vm_inspect_image(backup->worker, source, err);
+    enum atl_code code = prepare_source(backup->worker, source, err);
+    if (code == ATL_OK && !is_raw)
+        code = compute_vm_inspect_image(backup->worker, source, err);
     if (code != ATL_OK)
         return code;
     return compute_vm_mover_open_image(&backup->mover, source->image, source->path, source->format, err);

@@ -103,8 +103,7 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
     pb_storage_alloc_request_set_purpose(&request, "images");
     enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
     if (code == ATL_OK)
-        code =
-            compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid, &info, err);
+        code = compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err);
     if (code != ATL_OK)
         return code;
     atl_task_log(worker->task, "%s: restoring to '%s'", disk->name, volid);

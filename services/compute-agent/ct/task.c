@@ -153,6 +153,8 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
     }
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     request.volid = atl_arena_strdup(&worker->arena, mount->volume);
+    if (!compute_ct_task_is_running(worker, worker->vmid))
+        pb_storage_path_request_set_holder_pid(&request, (uint32_t)getpid());
     const ProtobufCMessage *output = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Prepare, .input = &request.base, .to_the_end = worker->to_the_end};

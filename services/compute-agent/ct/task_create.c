@@ -95,7 +95,11 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
     *volume = created->volid;
     *size = bytes > 0 ? compute_ct_size_text(created->size_bytes, &worker->arena) : NULL;
     if (strcmp(field, "rootfs") == 0) {
-        create_op->root.source = created->path;
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        code = compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err);
+        if (code != ATL_OK)
+            return code;
+        create_op->root.source = info->path;
         pb_lxc_mount_set_root_id(&create_op->root, create_op->root_id);
         create_op->root.image = strcmp(created->format, "subvol") != 0;
         pb_lxc_mount_set_format(&create_op->root,

@@ -41,8 +41,7 @@ static bool find_disk(struct compute_ct_task *worker, const char *name, struct d
     else if (compute_ct_volume_kind(*disk->volume) != COMPUTE_CT_VOLUME_EXISTING)
         (void)atl_fail(err, ATL_E_INVALID, "disk", "%s is a folder of the host, not a volume", name);
     else
-        return compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, *disk->volume,
-                                         &disk->info, err) == ATL_OK;
+        return compute_guest_prepare_volume(&worker->guest, *disk->volume, NULL, &disk->info, err) == ATL_OK;
     return false;
 }
 
@@ -53,11 +52,12 @@ static uint64_t size_before(const struct disk *disk)
     return bytes == 0 || bytes > disk->info->size_bytes ? disk->info->size_bytes : bytes;
 }
 
-/* The storage-agent resizes unused images. The image of a running container is extended in place. */
+/* The storage-agent resizes devices and unused images. The image of a running container is extended in place.
+ */
 static enum atl_code grow_image(struct compute_ct_task *worker, const struct disk *disk, uint64_t bytes,
                                 bool running, struct atl_error *err)
 {
-    if (running)
+    if (running && !disk->info->grows_outside)
         return truncate(disk->info->path, (off_t)bytes) == 0
                    ? ATL_OK
                    : atl_fail(err, ATL_E_IO, NULL, "cannot grow '%s': %s", *disk->volume, strerror(errno));
@@ -87,7 +87,7 @@ static enum atl_code grow_or_undo(struct compute_ct_task *worker, const struct d
         code = driver->grow(&worker->host, worker->vmid, disk->slot, path, running, err);
     if (code == ATL_OK || driver->grow_undo == NULL)
         return code;
-    if (running)
+    if (running || disk->info->grows_outside)
         atl_task_warn(
             worker->task,
             "the image may have grown; repeat the command to finish the resize, if need be after a shutdown");

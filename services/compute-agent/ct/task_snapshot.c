@@ -7,6 +7,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/loop.h"
+#include "pure/volid.h"
 
 /* Runs one step on each volume of a snapshot's section. */
 static enum atl_code for_each_volume(struct compute_ct_task *worker, const char *name,
@@ -31,8 +32,16 @@ static enum atl_code for_each_volume(struct compute_ct_task *worker, const char 
 /* A folder shares the file system of its storage, which must never be frozen. */
 static bool is_image(const struct compute_ct_slot *slot)
 {
-    const char *name = *slot->volume + strcspn(*slot->volume, ":");
-    return strstr(name, "subvol-") == NULL && strstr(name, ".subvol") == NULL;
+    return (*slot->volume)[0] != '/' && !atl_volid_is_folder(*slot->volume);
+}
+
+/* The kernel refuses to freeze a file system twice. */
+static bool freezes_itself(struct compute_ct_task *worker, const char *volid)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    return compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, NULL) ==
+               ATL_OK &&
+           info->freezes;
 }
 
 enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker, compute_ct_slot_filter_fn *includes,
@@ -41,7 +50,8 @@ enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker, compute_
     enum atl_code code = ATL_OK;
     const struct compute_ct_slot *slot = compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
     for (; worker->driver->quiesce != NULL && slot->name != NULL; slot++) {
-        if (!is_image(slot) || (includes != NULL && !includes(slot->name, user)))
+        if (!is_image(slot) || (includes != NULL && !includes(slot->name, user)) ||
+            (step == COMPUTE_CT_HOLD && freezes_itself(worker, *slot->volume)))
             continue;
         enum atl_code result = worker->driver->quiesce(&worker->host, worker->vmid, slot->name, step,
                                                        code == ATL_OK ? err : NULL);

@@ -206,6 +206,7 @@ static enum atl_code clone_disk(struct clone_op *op, struct compute_disk *disk, 
     pb_storage_alloc_request_set_keep(&request, true);
     if (strstr(disk->volid, "-cloudinit.qcow2") != NULL)
         pb_storage_alloc_request_set_format(&request, "qcow2");
+    pb_storage_alloc_request_set_format_is_wish(&request, true);
     enum atl_code code = disk->role == COMPUTE_DISK_CLOUDINIT
                              ? compute_vm_alloc_volume(op->worker, &request, 0, &volid, err)
                              : copy_disk(op, disk, &volid, err);

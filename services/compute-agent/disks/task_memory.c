@@ -116,8 +116,7 @@ static enum atl_code open_volume(struct compute_vm_task *worker, const char *vol
                                  const char **ret_path, struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    enum atl_code code =
-        compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid, &info, err);
+    enum atl_code code = compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err);
     if (code != ATL_OK)
         return code;
     *ret_path = info->path;
@@ -144,6 +143,7 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     request.name = atl_arena_format(&worker->arena, "vm-%" PRIu32 "-state-%s", request.vmid, label);
     pb_storage_alloc_request_set_purpose(&request, "images");
     pb_storage_alloc_request_set_format(&request, "raw");
+    pb_storage_alloc_request_set_may_be_dirty(&request, true);
     enum atl_code code = worker->driver->domain(worker->hypervisor, request.vmid, &xml, err);
     if (code == ATL_OK)
         code = compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err);

@@ -1,5 +1,4 @@
 /* Mirrors the disks of a running VM into new volumes. */
-#include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -19,6 +18,18 @@ static const char *target_of(struct compute_vm_task *worker, const char *drive)
     return target;
 }
 
+/* The guest goes on to use a volume of its own. It closes that of a clone before the task ends. */
+static enum atl_code prepare_target(struct compute_vm_task *worker, const char *volid, uint32_t owner,
+                                    struct compute_volume *volume, struct atl_error *err)
+{
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    pb_storage_path_request_set_volid(&request, volid);
+    pb_storage_path_request_set_for_qemu(&request, true);
+    if (owner != worker->spec->vmid)
+        pb_storage_path_request_set_holder_pid(&request, (uint32_t)getpid());
+    return compute_vm_prepare_volume(worker, &request, true, volume, err);
+}
+
 enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const struct compute_disk *disk,
                                       const Atoll__Storage__V1__CopyVolumeRequest *request,
                                       const char **ret_volid, struct atl_error *err)
@@ -33,6 +44,8 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     alloc.purpose = request->purpose;
     alloc.format = request->format != NULL ? request->format : info->format;
     alloc.size_bytes = info->size_bytes;
+    pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
+    pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */
     /* Without discard, QEMU writes the zeroes of the whole disk into a raw image. */
     bool fills = strcmp(alloc.format, "raw") == 0 && disk->drive != NULL &&
                  (disk->drive->discard == NULL || strcmp(disk->drive->discard, "on") != 0);
@@ -42,19 +55,15 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
                      disk->name);
     code =
         compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err);
+    struct compute_volume volume = {0};
     if (code == ATL_OK)
-        code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, *ret_volid,
-                                         &info, err);
+        code = prepare_target(worker, *ret_volid, request->vmid, &volume, err);
     if (code != ATL_OK)
         return code;
-    const struct passwd *user = info->shared ? getpwnam(worker->spec->qemu_user) : NULL;
-    if (user != NULL) /* libvirt does not change the owner of shared images; QEMU reports a failure */
-        (void)!chown(info->path, user->pw_uid, (gid_t)-1);
+    volume.slice_bytes =
+        volume.size_bytes > info->size_bytes ? info->size_bytes : 0; /* the storage has rounded it up */
     const struct compute_mirror mirror = {.target = target_of(worker, disk->name),
-                                          .path = info->path,
-                                          .format = info->format,
-                                          .block = info->kind != NULL && strcmp(info->kind, "block") == 0,
-                                          .shared = info->shared,
+                                          .volume = &volume,
                                           .limit_bytes_s = request->bwlimit_kib_s * 1024};
     atl_task_log(worker->task, "%s: mirroring '%s' to '%s'", disk->name, disk->volid, *ret_volid);
     return worker->driver->volumes->mirror(worker->hypervisor, worker->spec->vmid, &mirror, err);

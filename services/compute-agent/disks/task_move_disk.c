@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "disks/journal.h"
 #include "guest/crash.h"
 #include "pure/volid.h"
@@ -137,7 +138,7 @@ static enum atl_code settle_move(struct compute_vm_task *worker, struct atl_erro
         return code == ATL_E_ABSENT ? ATL_OK : code;
     code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
     if (code == ATL_OK)
-        return compute_domain_names_path(xml, info->path) ? commit_move(worker, volid, err) : ATL_OK;
+        return compute_domain_names_volume(xml, volid, info->path) ? commit_move(worker, volid, err) : ATL_OK;
     if (code != ATL_E_ABSENT)
         return code;
     atl_task_warn(worker->task, "the guest stopped during the switch; '%s' may have newer data and is kept",

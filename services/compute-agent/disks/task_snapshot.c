@@ -130,6 +130,8 @@ static enum atl_code check_disk(struct compute_vm_task *worker, const struct com
         if (compute_disk_can_snapshot(disk, info->snapshots) && !is_transient)
             return ATL_OK;
         reason = is_transient ? "has snapshot=1" : "cannot have snapshots; move it to the format qcow2";
+        if (!is_transient && info->grows_outside)
+            reason = "is on a storage without snapshots";
         if (compute_volume_is_base(disk->volid))
             reason = "is a read-only base volume";
     }

@@ -22,13 +22,12 @@ enum compute_device_action { COMPUTE_ATTACH, COMPUTE_DETACH, COMPUTE_DETACH_ALIA
 
 struct compute_disk_limit;
 
+struct compute_volume; /* core/vm/domxml.h */
+
 struct compute_mirror {
-    const char *target; /* as compute_disk_target() names the disk */
-    const char *path;   /* of an existing volume with the size of the disk */
-    const char *format;
-    bool block;
-    bool shared;
-    uint64_t limit_bytes_s; /* 0: no limit */
+    const char *target;                  /* as compute_disk_target() names the disk */
+    const struct compute_volume *volume; /* exists, and has the size of the disk */
+    uint64_t limit_bytes_s;              /* 0: no limit */
 };
 
 /* Saved memory, and mirrors of the disks of a running guest. */
@@ -46,6 +45,8 @@ struct compute_volume_driver {
     /* Starts to copy the backing image of a disk into its volume. mirror_progress() follows this job too. */
     enum atl_code (*pull)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
                           struct atl_error *err);
+    /* Gives libvirt the key of the volume's network source. It forgets the key when it restarts. */
+    enum atl_code (*set_secret)(void *self, const struct compute_volume *volume, struct atl_error *err);
     /* Runs a QMP command that takes a copy of the descriptor: getfd or add-fd. */
     enum atl_code (*qmp_with_fd)(void *self, uint32_t vmid, const char *command, int fd,
                                  struct atl_error *err);

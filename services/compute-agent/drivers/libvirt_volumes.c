@@ -1,10 +1,14 @@
 /* Saved memory and disk mirrors, through libvirt. */
-#include "drivers/libvirt_volumes.h"
+#include <openssl/evp.h>
+#include <string.h>
+
 #include "drivers/libvirt_api.h"
+#include "drivers/libvirt_volumes.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/vm/disk_source.h"
 #include "core/vm/xml.h"
 
 static void free_domain(virDomainPtr *domain)
@@ -47,13 +51,9 @@ static enum atl_code libvirt_mirror(void *self, uint32_t vmid, const struct comp
     if (code != ATL_OK)
         return code;
     compute_xml_begin(&xml, "disk");
-    compute_xml_attr(&xml, "type", mirror->block ? "block" : "file");
-    compute_xml_empty(&xml, "driver", "type", mirror->format, NULL);
-    compute_xml_begin(&xml, "source");
-    compute_xml_attr(&xml, mirror->block ? "dev" : "file", mirror->path);
-    if (mirror->shared) /* as in the domain's XML */
-        compute_xml_empty(&xml, "seclabel", "model", "dac", "relabel", "no", NULL);
-    compute_xml_end(&xml);
+    compute_xml_attr(&xml, "type", compute_disk_source_type(mirror->volume));
+    compute_xml_empty(&xml, "driver", "type", mirror->volume->format, NULL);
+    compute_disk_source_write(mirror->volume, mirror->volume->shared, &xml);
     compute_xml_end(&xml);
     if (virDomainBlockCopy(domain, mirror->target, xml.out.data, &limit, 1, VIR_DOMAIN_BLOCK_COPY_REUSE_EXT) <
         0)
@@ -101,11 +101,54 @@ static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target,
     return code;
 }
 
+/* Another task may define the secret at the same time. */
+static virSecretPtr find_secret(virConnectPtr connection, const char *usage)
+{
+    COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
+    compute_xml_begin(&xml, "secret");
+    compute_xml_attr(&xml, "ephemeral", "yes");
+    compute_xml_attr(&xml, "private", "yes");
+    compute_xml_begin(&xml, "usage");
+    compute_xml_attr(&xml, "type", "ceph");
+    compute_xml_element(&xml, "name", usage);
+    compute_xml_end(&xml);
+    compute_xml_end(&xml);
+    virSecretPtr secret = virSecretLookupByUsage(connection, VIR_SECRET_USAGE_TYPE_CEPH, usage);
+    if (secret == NULL)
+        secret = virSecretDefineXML(connection, xml.out.data, 0);
+    return secret != NULL ? secret : virSecretLookupByUsage(connection, VIR_SECRET_USAGE_TYPE_CEPH, usage);
+}
+
+static enum atl_code libvirt_set_secret(void *self, const struct compute_volume *volume,
+                                        struct atl_error *err)
+{
+    enum { KEY_MAX_BYTES = 256 };
+    const char *text = volume->network->key != NULL ? volume->network->key : "";
+    const size_t length = strlen(text);
+    unsigned char key[KEY_MAX_BYTES];
+    const int decoded = length > 0 && length <= sizeof key
+                            ? EVP_DecodeBlock(key, (const unsigned char *)text, (int)length)
+                            : -1;
+    if (decoded <= 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s: the storage's key is not valid base64", volume->name);
+    const size_t padding = length - strcspn(text, "=");
+    virSecretPtr secret = find_secret(compute_libvirt_connection(self), volume->secret_usage);
+    const bool is_set =
+        secret != NULL && padding <= 2 && virSecretSetValue(secret, key, (size_t)decoded - padding, 0) == 0;
+    const enum atl_code code =
+        is_set ? ATL_OK : compute_libvirt_fail(err, "cannot give libvirt the storage's key");
+    explicit_bzero(key, sizeof key);
+    if (secret != NULL)
+        (void)virSecretFree(secret);
+    return code;
+}
+
 const struct compute_volume_driver compute_libvirt_volumes = {
     .restore = libvirt_restore,
     .mirror = libvirt_mirror,
     .mirror_progress = libvirt_mirror_progress,
     .end_mirror = libvirt_end_mirror,
     .pull = libvirt_pull,
+    .set_secret = libvirt_set_secret,
     .qmp_with_fd = libvirt_qmp_with_fd,
 };

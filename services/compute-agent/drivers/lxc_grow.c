@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -59,7 +60,9 @@ enum atl_code compute_ct_grow_check_wait(const char *path, uint64_t growth, bool
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the free space at '%s': %s", path, strerror(errno));
     uint64_t free_mib = (uint64_t)storage.f_bavail * storage.f_frsize >> 20;
     uint64_t needed_mib = SPARE_MIB + (growth >> 20) / GROWTH_PER_METADATA;
-    if (storage.f_blocks > 0 && free_mib < needed_mib)
+    struct stat about;
+    const bool is_device = stat(path, &about) == 0 && S_ISBLK(about.st_mode);
+    if (!is_device && storage.f_blocks > 0 && free_mib < needed_mib)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "not enough space on the storage: the resize needs %" PRIu64 " MiB, %" PRIu64
                         " MiB are free",

@@ -17,6 +17,13 @@
 
 enum { FREEZE_LIMIT_S = 60 };
 
+/* A folder of the host's file system must never be frozen. */
+static bool is_whole_file_system(const struct stat *root)
+{
+    enum { EXT4_ROOT_INODE = 2 };
+    return major(root->st_dev) == LOOP_MAJOR || (major(root->st_dev) != 0 && root->st_ino == EXT4_ROOT_INODE);
+}
+
 enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
                                       enum compute_ct_quiesce step, struct atl_error *err)
 {
@@ -30,7 +37,7 @@ enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32
     if (fd < 0 || fstat(fd, &info) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open %s of the running container: %s", slot,
                         strerror(errno));
-    if (major(info.st_dev) != LOOP_MAJOR)
+    if (!is_whole_file_system(&info))
         /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return ATL_OK;
     int result =
@@ -54,7 +61,7 @@ void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
         if (strcmp(entry->d_name, "rootfs") != 0 && strncmp(entry->d_name, "mp", 2) != 0)
             continue;
         ATL_CLOSE_AT_EXIT int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (fd >= 0 && fstat(fd, &info) == 0 && major(info.st_dev) == LOOP_MAJOR)
+        if (fd >= 0 && fstat(fd, &info) == 0 && is_whole_file_system(&info))
             (void)ioctl(fd, FITHAW, 0); /* fails if it is not frozen */
     }
     (void)closedir(folder);

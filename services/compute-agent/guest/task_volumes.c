@@ -140,6 +140,23 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
     return code;
 }
 
+enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, const char *volid,
+                                           const char *snapshot,
+                                           const Atoll__Storage__V1__VolumeInfo **ret_info,
+                                           struct atl_error *err)
+{
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_path_request_set_volid(&request, volid);
+    pb_storage_path_request_set_snapshot(&request, snapshot);
+    pb_storage_path_request_set_holder_pid(&request, (uint32_t)getpid());
+    enum atl_code code =
+        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Prepare, &request.base, &output, err);
+    if (code == ATL_OK)
+        *ret_info = (const void *)output;
+    return code;
+}
+
 enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
                                       const struct compute_volume_copy *copy, struct atl_error *err)
 {

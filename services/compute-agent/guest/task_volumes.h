@@ -58,4 +58,10 @@ void compute_guest_cancel_copy(struct compute_guest_task *guest, const char *job
 ATL_MUST_CHECK enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest,
                                                             struct atl_error *err);
 
+/* Gives this task access to the data of a volume, or of its snapshot (may be NULL), until the task ends. */
+ATL_MUST_CHECK enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, const char *volid,
+                                                          const char *snapshot,
+                                                          const Atoll__Storage__V1__VolumeInfo **ret_info,
+                                                          struct atl_error *err);
+
 #endif

@@ -139,8 +139,7 @@ static enum atl_code check_volume(struct compute_ct_task *worker, const Atoll__L
                         "cannot check the volumes of a running container; stop it first");
     enum atl_code code = claim_for_writing(worker, err);
     if (code == ATL_OK)
-        code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volume, &info,
-                                         err);
+        code = compute_guest_prepare_volume(&worker->guest, volume, NULL, &info, err);
     if (code != ATL_OK)
         return code;
     if (strcmp(info->format, "raw") != 0)

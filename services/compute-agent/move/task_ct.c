@@ -136,6 +136,24 @@ static enum atl_code report_errors(struct compute_ct_move_op *move_op, const str
                     errors->count > 1 ? " (and more, see the log)" : "");
 }
 
+/* A storage that has no folders cannot take snapshots from another node. */
+static void check_snapshots(struct compute_ct_move_op *move_op, const struct compute_ct_move_target *target,
+                            struct atl_errors *errors)
+{
+    for (const struct compute_ct_move *move = move_op->moves; move < move_op->moves + move_op->count;
+         move++) {
+        const char *snapshot = move->copy ? compute_ct_move_snapshots(&move_op->worker->doc, move)[0] : NULL;
+        for (size_t i = 0; snapshot != NULL && i < target->storage_count; i++) {
+            const struct compute_ct_move_storage *storage = &target->storages[i];
+            if (strcmp(storage->storage, move->to_storage) == 0 && storage->formats[0] != NULL &&
+                storage->formats[1] == NULL)
+                atl_errors_add(errors, move->name,
+                               "snapshot '%s' cannot be migrated to storage '%s'; delete the snapshot first",
+                               snapshot, storage->storage);
+        }
+    }
+}
+
 /* Runs all checks without changing anything. */
 static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
@@ -158,6 +176,7 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
     if (code != ATL_OK)
         return code;
     compute_ct_move_check(&move_op->worker->doc, move_op->moves, move_op->count, &target, errors);
+    check_snapshots(move_op, &target, errors);
     return report_errors(move_op, errors, err);
 }
 

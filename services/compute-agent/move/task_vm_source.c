@@ -96,6 +96,7 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
             return atl_fail(err, ATL_E_STATE, volume->name,
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
                             volume->volid);
+        volume->has_native_snapshots = info->snapshots != NULL && strcmp(info->snapshots, "native") == 0;
         volume->path = info->path;
         volume->format = info->format;
         volume->size_bytes = info->size_bytes;

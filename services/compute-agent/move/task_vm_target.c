@@ -9,6 +9,7 @@
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "guest/handover.h"
 #include "move/crash.h"
 #include "move/hooks.h"
@@ -216,6 +217,22 @@ static const char *path_here(const struct compute_machine *machine, const char *
     return NULL;
 }
 
+/* A new volume may be of another kind or format than the source's, or larger. */
+static const char *set_sources(struct target *target, const struct compute_machine *machine, const char *xml)
+{
+    for (size_t i = 0; i < target->prepare->n_moving; i++) {
+        const Atoll__Qemu__V1__Moving *planned = target->prepare->moving[i];
+        const struct compute_volume *found = compute_machine_volume(machine, planned->name);
+        if (found == NULL)
+            continue;
+        struct compute_volume volume = *found;
+        if (has_move_mode(planned, COMPUTE_MOVE_MIRROR) && volume.size_bytes > planned->size_bytes)
+            volume.slice_bytes = planned->size_bytes;
+        xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
+    }
+    return xml;
+}
+
 /* Starts a QEMU process with this node's disks and sockets that waits for the guest's state. */
 static enum atl_code start_waiting(struct target *target, const struct compute_machine *machine,
                                    struct atl_error *err)
@@ -239,11 +256,13 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     /* libvirt does not change the owner of a disk that was on a shared storage of the other cluster. */
     for (size_t i = 0;
          is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
-        compute_vm_give_to_qemu(worker, machine->volumes[i].path);
+        if (machine->volumes[i].network == NULL)
+            compute_vm_give_to_qemu(worker, machine->volumes[i].path);
     const char *domain = compute_domain_move_firmware(prepare->xml, machine->ovmf_code, &worker->arena);
     enum atl_code code = compute_move_xml(domain, texts, count, &worker->arena, &xml, err);
     if (code == ATL_OK)
-        code = worker->driver->start(worker->hypervisor, worker->spec->vmid, xml.data, true, err);
+        code = worker->driver->start(worker->hypervisor, worker->spec->vmid,
+                                     set_sources(target, machine, xml.data), true, err);
     target->started = code == ATL_OK;
     /*
      * Activate the disks only on resume, so that the source can still write after a rollback. A guest that

@@ -29,6 +29,8 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
     request.purpose = atl_arena_strdup(&worker->arena, cloudinit ? "cloudinit" : "images");
     request.format = planned->format;
     request.size_bytes = planned->size_bytes;
+    pb_storage_alloc_request_set_format_is_wish(&request, true);
+    pb_storage_alloc_request_set_may_be_dirty(&request, strcmp(planned->name, "tpmstate0") != 0);
     enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
     if (code == ATL_OK)
         ret_moved->volid = volume->volid;

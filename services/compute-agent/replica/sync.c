@@ -83,6 +83,11 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         const char *obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
         if (obstacle != NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
+        if (info->grows_outside)
+            return atl_fail(err, ATL_E_INVALID, NULL,
+                            "%s: '%s' is on a storage that cannot replicate; move it to a dir storage, or "
+                            "set replicate=0",
+                            disk.name, disk.volid);
         disk.path = info->path;
         disk.format = info->format;
         disk.size_bytes = info->size_bytes;

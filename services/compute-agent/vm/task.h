@@ -88,6 +88,11 @@ ATL_MUST_CHECK enum atl_code compute_vm_volume_info(struct compute_vm_task *work
 
 /* Undoes the preparation of the guest's own volumes after QEMU has exited. A failure is only logged. */
 void compute_vm_release_volumes(struct compute_vm_task *worker);
+/* Prepares a volume for QEMU, and fills in all of `volume` but its name. */
+ATL_MUST_CHECK enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
+                                                       const Atoll__Storage__V1__PathRequest *request,
+                                                       bool writes, struct compute_volume *volume,
+                                                       struct atl_error *err);
 
 /* Makes QEMU's user the owner of an image. A failure is only logged. */
 void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *path);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "core/hardware/catalog.h"
+#include "core/vm/efi_store.h"
 #include "io/fs.h"
 #include "tree/txn.h"
 #include "vm/hardware/host.h"
@@ -225,7 +226,6 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
 
 /* --- preparation --- */
 
-/* A new EFI disk is all zeroes. The variable store must end where the disk ends. */
 static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct atl_error *err)
 {
     const struct compute_volume *volume = compute_machine_volume(machine, "efidisk0");
@@ -240,9 +240,9 @@ static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct
         return code;
     if (disk.length < store.length || store.length == 0)
         return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
-    if (disk.data[0] != 0 || memcmp(disk.data, disk.data + 1, disk.length - 1) != 0)
+    if (!compute_efi_store_place((uint8_t *)disk.data, disk.length, (const uint8_t *)store.data,
+                                 store.length))
         return ATL_OK;
-    memcpy(disk.data + disk.length - store.length, store.data, store.length);
     return atl_fs_write(volume->path, disk.data, disk.length,
                         &(const struct atl_fs_write_options){.sync = true}, err);
 }

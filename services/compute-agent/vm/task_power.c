@@ -156,11 +156,10 @@ static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct a
 {
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
-    const char *own_base = atl_arena_format(&worker->arena, ":%" PRIu32 "/base-", worker->spec->vmid);
     for (size_t i = 0; i < count; i++) {
         const Atoll__Qemu__V1__Drive *drive = drives[i].drive;
         if (!drive->ro && !compute_drive_is_cdrom(drive) && drive->file != NULL &&
-            strstr(drive->file, own_base) != NULL && strchr(drive->file, '/') == strrchr(drive->file, '/'))
+            compute_volume_is_base(drive->file) && atl_volid_owner(drive->file) == worker->spec->vmid)
             return atl_fail(
                 err, ATL_E_STATE, NULL,
                 "%s is the read-only disk of a template; set template=1 again and start a full clone",

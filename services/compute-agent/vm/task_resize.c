@@ -35,33 +35,54 @@ static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t
     return ATL_OK;
 }
 
-static enum atl_code grow_volume(struct compute_vm_task *worker, const char *volid, uint64_t size_bytes,
-                                 struct atl_error *err)
+/* The storage may round *size_bytes up. */
+static enum atl_code grow_on_storage(struct compute_vm_task *worker, char *volid, uint64_t *size_bytes,
+                                     struct atl_error *err)
+{
+    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+    const ProtobufCMessage *output = NULL;
+    request.volid = volid;
+    request.size_bytes = *size_bytes;
+    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
+                                       &worker->arena, &output, err);
+    if (code == ATL_OK)
+        *size_bytes = ((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes;
+    return code;
+}
+
+static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid, bool grows_outside,
+                                 uint64_t *size_bytes, struct atl_error *err)
 {
     enum compute_state state = COMPUTE_STOPPED;
     enum compute_bus bus = COMPUTE_IDE;
     uint32_t index = 0;
+    char target[8];
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
+    const bool is_open = state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index);
+    if (code == ATL_OK && (grows_outside || !is_open))
+        code = grow_on_storage(worker, volid, size_bytes, err);
+    if (code != ATL_OK || !is_open)
         return code;
-    if (state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index)) {
-        char target[8];
-        compute_disk_target(worker->file.main->config, bus, index, target);
-        compute_vm_remove_invalid_bitmaps(worker);
-        return worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, size_bytes, err);
-    }
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = atl_arena_strdup(&worker->arena, volid);
-    request.size_bytes = size_bytes;
-    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0, &worker->arena,
-                         &output, err);
+    compute_disk_target(worker->file.main->config, bus, index, target);
+    compute_vm_remove_invalid_bitmaps(worker);
+    struct atl_error cause = {0};
+    code = worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, *size_bytes, &cause);
+    if (code == ATL_OK || !grows_outside)
+        return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    atl_task_warn(worker->task, "the volume has grown, but the guest sees that only after its next start: %s",
+                  cause.text);
+    return ATL_OK;
 }
 
+/* After an interruption, the storage may have grown a volume that the guest still sees with its old size. */
 static enum atl_code set_size(struct compute_vm_task *worker, Atoll__Qemu__V1__Drive *drive,
-                              uint64_t now_bytes, uint64_t size_bytes, struct atl_error *err)
+                              const Atoll__Storage__V1__VolumeInfo *info, uint64_t size_bytes,
+                              struct atl_error *err)
 {
-    enum atl_code code = size_bytes > now_bytes ? grow_volume(worker, drive->file, size_bytes, err) : ATL_OK;
+    const uint64_t now_bytes = info->size_bytes;
+    enum atl_code code = size_bytes > now_bytes || info->grows_outside
+                             ? grow_volume(worker, drive->file, info->grows_outside, &size_bytes, err)
+                             : ATL_OK;
     if (code != ATL_OK)
         return code;
     compute_crash_at_step(worker->task, "vm-resize-grown");
@@ -83,7 +104,7 @@ static enum atl_code complete_resize(struct compute_vm_task *worker, struct atl_
     if (volid[0] != ' ' || drive == NULL || drive->file == NULL || strcmp(drive->file, volid + 1) != 0)
         return ATL_OK;
     enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
-    return code == ATL_OK ? set_size(worker, drive, info->size_bytes, size_bytes, err) : code;
+    return code == ATL_OK ? set_size(worker, drive, info, size_bytes, err) : code;
 }
 
 static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_error *err)
@@ -113,7 +134,7 @@ static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_erro
     if (code != ATL_OK)
         return code;
     compute_crash_at_step(worker->task, "vm-resize-noted");
-    return set_size(worker, drive, info->size_bytes, size_bytes, err);
+    return set_size(worker, drive, info, size_bytes, err);
 }
 
 enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,

@@ -5,6 +5,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "core/vm/disks.h"
 #include "core/vm/request.h"
 #include "guest/crash.h"
@@ -546,7 +547,7 @@ static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_e
         if (atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
             continue;
         if (domain != NULL && compute_vm_volume_info(worker, volid, &info, NULL) == ATL_OK &&
-            strstr(domain, info->path) != NULL) {
+            compute_domain_names_volume(domain, volid, info->path)) {
             atl_task_warn(worker->task, "the running guest has '%s'; it stays as an unused disk", volid);
             compute_unused_add(worker->file.main->config, volid, &worker->arena);
             is_changed = true;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
@@ -70,6 +71,8 @@ static enum atl_code alloc_volume(struct compute_vm_task *worker, const struct c
     if (new_volume->cloudinit && request.format != NULL && strcmp(request.format, "qcow2") != 0)
         request.format = NULL;
     request.size_bytes = new_volume->cloudinit ? cloudinit_bytes : new_volume->size_bytes;
+    pb_storage_alloc_request_set_format_is_wish(&request, new_volume->cloudinit);
+    pb_storage_alloc_request_set_may_be_dirty(&request, item->bus != COMPUTE_BUSES);
     request.has_keep = new_volume->cloudinit;
     request.keep = new_volume->cloudinit;
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
@@ -189,13 +192,12 @@ enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Q
     return ATL_OK;
 }
 
-static enum atl_code call_volume(struct compute_vm_task *worker, const struct atl_rpc *rpc, const char *volid,
+static enum atl_code call_volume(struct compute_vm_task *worker, const struct atl_rpc *rpc,
+                                 const Atoll__Storage__V1__PathRequest *request,
                                  const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
-    request.volid = atl_arena_strdup(&worker->arena, volid);
-    enum atl_code code = atl_task_call(worker->task, rpc, &request.base, 0, &worker->arena, &output, err);
+    enum atl_code code = atl_task_call(worker->task, rpc, &request->base, 0, &worker->arena, &output, err);
     if (code == ATL_OK)
         *ret_info = (const Atoll__Storage__V1__VolumeInfo *)output;
     return code;
@@ -204,7 +206,9 @@ static enum atl_code call_volume(struct compute_vm_task *worker, const struct at
 enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
                                      const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    return call_volume(worker, &atl_rpc_storage_v1_Volumes_Path, volid, ret_info, err);
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    pb_storage_path_request_set_volid(&request, volid);
+    return call_volume(worker, &atl_rpc_storage_v1_Volumes_Path, &request, ret_info, err);
 }
 
 /* The short deadline keeps a slow storage from delaying a stop. */
@@ -253,34 +257,53 @@ void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *p
                      strerror(errno));
 }
 
+enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
+                                        const Atoll__Storage__V1__PathRequest *request, bool writes,
+                                        struct compute_volume *volume, struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    enum atl_code code = call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, request, &info, err);
+    if (code != ATL_OK)
+        return code;
+    volume->path = info->path;
+    volume->format =
+        strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";
+    volume->shared = info->shared;
+    volume->size_bytes = info->size_bytes;
+    volume->network = info->network;
+    if (info->network != NULL) {
+        volume->secret_usage = compute_disk_secret_usage(request->volid, &worker->arena);
+        return worker->driver == &compute_libvirt_driver
+                   ? worker->driver->volumes->set_secret(worker->hypervisor, volume, err)
+                   : ATL_OK;
+    }
+    if (volume->shared && writes && worker->driver == &compute_libvirt_driver)
+        compute_vm_give_to_qemu(worker, volume->path);
+    return file_info(volume->name, volume, err);
+}
+
+/* Programs other than QEMU write the cloud-init drive, the EFI disk and the TPM state. */
 static enum atl_code volume_info(struct compute_vm_task *worker, const struct compute_drive *item,
                                  struct compute_volume *volume, struct atl_error *err)
 {
+    const Atoll__Qemu__V1__Drive *drive = item->drive;
+    const bool is_cdrom = compute_drive_is_cdrom(drive);
     (void)atl_copy(volume->name, sizeof volume->name, item->name);
-    volume->format = "raw";
-    if (strcmp(item->drive->file, "cdrom") == 0) {
-        volume->path = "/dev/cdrom";
-    } else if (item->drive->file[0] == '/') {
-        volume->path = item->drive->file;
-        volume->format = item->drive->format != NULL ? item->drive->format : "raw";
-    } else {
-        const Atoll__Storage__V1__VolumeInfo *info = NULL;
-        struct atl_error cause = {0};
-        enum atl_code code =
-            call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, item->drive->file, &info, &cause);
-        if (code == ATL_E_ABSENT && compute_drive_is_cdrom(item->drive))
-            return atl_fail(err, code, NULL, "%s; eject it from the CD drive %s", cause.text, item->name);
-        if (code != ATL_OK)
-            return atl_fail(err, code, cause.field, "%s", cause.text);
-        volume->path = info->path;
-        volume->format =
-            strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";
-        volume->shared = info->has_shared && info->shared;
+    if (strcmp(drive->file, "cdrom") == 0 || drive->file[0] == '/') {
+        volume->path = drive->file[0] == '/' ? drive->file : "/dev/cdrom";
+        volume->format = drive->file[0] == '/' && drive->format != NULL ? drive->format : "raw";
+        return file_info(item->name, volume, err);
     }
-    bool writes = !compute_drive_is_cdrom(item->drive) && !compute_drive_is_content(item->drive);
-    if (volume->shared && writes && worker->driver == &compute_libvirt_driver)
-        compute_vm_give_to_qemu(worker, volume->path);
-    return file_info(item->name, volume, err);
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    struct atl_error cause = {0};
+    request.volid = drive->file;
+    pb_storage_path_request_set_for_qemu(&request,
+                                         !is_cdrom && item->bus != COMPUTE_BUSES && !drive->snapshot);
+    const enum atl_code code = compute_vm_prepare_volume(
+        worker, &request, !is_cdrom && !compute_drive_is_content(drive), volume, &cause);
+    if (code == ATL_E_ABSENT && is_cdrom)
+        return atl_fail(err, code, NULL, "%s; eject it from the CD drive %s", cause.text, item->name);
+    return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
 }
 
 static void create_run_dir(const struct compute_vm_task *worker, const char *dir)

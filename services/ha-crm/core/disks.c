@@ -7,16 +7,7 @@
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/config.h"
 #include "pure/lines.h"
-
-static bool is_network_type(const char *type)
-{
-    static const char *const types[] = {"cephfs", "cifs", "glusterfs", "iscsi", "iscsidirect",
-                                        "nfs",    "pbs",  "rbd",       "zfs"};
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        if (strcmp(type, types[i]) == 0)
-            return true;
-    return false;
-}
+#include "pure/storage_map.h"
 
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
 {
@@ -34,7 +25,7 @@ struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
             continue;
         storage[storages.count++] = (struct crm_storage){.name = entry->storage,
                                                          .nodes = config != NULL ? config->nodes : NULL,
-                                                         .shared = is_network_type(entry->type) ||
+                                                         .shared = atl_storage_type_is_shared(entry->type) ||
                                                                    (config != NULL && config->shared)};
     }
     storages.storage = storage;

@@ -50,15 +50,29 @@ static bool matches_filter(const struct storage_job *job, const struct storage_d
     return false;
 }
 
-/* Returns true and fills *usage if the storage is active. */
-static bool read_usage(const struct storage_definition *storage, const char *node,
-                       struct storage_usage *usage)
+struct status {
+    struct storage_usage usage;
+    bool is_active;
+    char *reason; /* why it is not */
+    char **warnings;
+    size_t warning_count;
+};
+
+static struct status read_status(struct storage_job *job, const struct storage_definition *storage)
 {
     const struct storage_driver *driver = NULL;
-    *usage = (struct storage_usage){0};
-    return storage_check_usable(storage, node, STORAGE_CONTENTS, NULL, NULL) == ATL_OK &&
-           storage_driver_require(storage, &driver, NULL) == ATL_OK &&
-           driver->activate(storage, NULL) == ATL_OK && driver->read_usage(storage, usage, NULL) == ATL_OK;
+    struct atl_error error = {0};
+    struct status status = {.warnings =
+                                atl_arena_array(&job->arena, char *, ATL_COUNT(status.usage.warnings))};
+    status.is_active =
+        storage_check_usable(storage, job->agent->node, STORAGE_CONTENTS, NULL, &error) == ATL_OK &&
+        storage_driver_require(storage, &driver, &error) == ATL_OK &&
+        driver->activate(storage, &error) == ATL_OK &&
+        driver->read_usage(storage, &status.usage, &error) == ATL_OK;
+    status.reason = status.is_active ? NULL : atl_arena_strdup(&job->arena, error.text);
+    for (size_t i = 0; i < ATL_COUNT(status.usage.warnings) && status.usage.warnings[i][0] != '\0'; i++)
+        status.warnings[status.warning_count++] = atl_arena_strdup(&job->arena, status.usage.warnings[i]);
+    return status;
 }
 
 static Atoll__Storage__V1__OnNodeRowFormats *formats_of(const struct storage_definition *storage,
@@ -78,13 +92,19 @@ static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
                                              const struct storage_definition *storage, bool formats)
 {
     Atoll__Storage__V1__OnNodeRow *row = pb_storage_on_node_row_new(&job->arena);
-    struct storage_usage usage;
+    const struct status status = read_status(job, storage);
+    const struct storage_usage usage = status.usage;
     row->storage = atl_arena_strdup(&job->arena, storage->id);
     row->type = atl_arena_strdup(&job->arena, storage->type_name);
     row->content = atl_arena_strdup(&job->arena, storage->content_text);
     pb_storage_on_node_row_set_enabled(row, !storage->disabled);
     pb_storage_on_node_row_set_shared(row, storage->shared);
-    pb_storage_on_node_row_set_active(row, read_usage(storage, job->agent->node, &usage));
+    pb_storage_on_node_row_set_active(row, status.is_active);
+    pb_storage_on_node_row_set_snapshots(row, usage.has_snapshots);
+    pb_storage_on_node_row_set_clones(row, usage.has_clones);
+    row->reason = status.reason;
+    row->warnings = status.warnings;
+    row->n_warnings = status.warning_count;
     pb_storage_on_node_row_set_total(row, (int64_t)usage.total_bytes);
     pb_storage_on_node_row_set_used(row, (int64_t)usage.used_bytes);
     pb_storage_on_node_row_set_avail(row, (int64_t)usage.avail_bytes);
@@ -129,13 +149,19 @@ static void get_status(struct storage_job *job)
 {
     const struct storage_definition *storage = job->storage;
     Atoll__Storage__V1__GetStatusReply *reply = pb_storage_get_status_reply_new(&job->arena);
-    struct storage_usage usage;
+    const struct status status = read_status(job, storage);
+    const struct storage_usage usage = status.usage;
     reply->storage = reply->name = atl_arena_strdup(&job->arena, storage->id);
     reply->type = atl_arena_strdup(&job->arena, storage->type_name);
     reply->content = atl_arena_strdup(&job->arena, storage->content_text);
     pb_storage_get_status_reply_set_enabled(reply, !storage->disabled);
     pb_storage_get_status_reply_set_shared(reply, storage->shared);
-    pb_storage_get_status_reply_set_active(reply, read_usage(storage, job->agent->node, &usage));
+    pb_storage_get_status_reply_set_active(reply, status.is_active);
+    pb_storage_get_status_reply_set_snapshots(reply, usage.has_snapshots);
+    pb_storage_get_status_reply_set_clones(reply, usage.has_clones);
+    reply->reason = status.reason;
+    reply->warnings = status.warnings;
+    reply->n_warnings = status.warning_count;
     pb_storage_get_status_reply_set_total(reply, (int64_t)usage.total_bytes);
     pb_storage_get_status_reply_set_used(reply, (int64_t)usage.used_bytes);
     pb_storage_get_status_reply_set_avail(reply, (int64_t)usage.avail_bytes);
@@ -387,6 +413,7 @@ static void rpc_allocate(struct atl_request *request, const ProtobufCMessage *in
         job->code = storage_job_storage(job, allocation->storage, subvol ? STORAGE_ROOTDIR : STORAGE_IMAGES);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(job->storage, &options, plan, &job->err);
+    plan->may_be_dirty = true;
     if (job->code == ATL_OK)
         job->code = check_owner(job, &plan->volume);
     if (job->code != ATL_OK)
@@ -404,7 +431,8 @@ static void get_volume(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
     Atoll__Storage__V1__GetVolumeReply *reply = pb_storage_get_volume_reply_new(&job->arena);
-    const char *path = job->driver->locate(job->storage, &job->volume, &job->arena).path;
+    const char *path =
+        info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path;
     reply->path = path != NULL ? atl_arena_strdup(&job->arena, path) : NULL;
     reply->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
     pb_storage_get_volume_reply_set_size(reply, (int64_t)info.size_bytes);

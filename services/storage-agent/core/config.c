@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/types.h"
 #include "pure/lines.h"
+#include "pure/storage_map.h"
 
 /* The default folder of each content type, as API users expect it. */
 static const char *const usual_dirs[STORAGE_CONTENTS] = {
@@ -148,13 +149,20 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
         storage->contents &= type->contents;
     storage->content_text =
         config->content != NULL ? config->content : content_list(storage->contents, arena);
-    storage->shared = (type != NULL && type->shared) || (config->has_shared && config->shared);
+    storage->shared =
+        atl_storage_type_is_shared(storage->type_name) || (config->has_shared && config->shared);
     storage->disabled = config->has_disable && config->disable;
     bool may_create = !config->has_mkdir || config->mkdir;
     storage->create_base = config->has_create_base_path ? config->create_base_path : may_create;
     storage->create_subdirs = config->has_create_subdirs ? config->create_subdirs : may_create;
     if (config->is_mountpoint != NULL)
         (void)storage_mountpoint_read(config->is_mountpoint, storage->path, arena, &storage->mountpoint);
+    if (storage_access_of(storage) == STORAGE_MOUNTED) {
+        if (config->path == NULL)
+            storage->path = atl_arena_format(arena, "/mnt/pve/%s", storage->id);
+        storage->mountpoint = storage->path;
+        storage->create_base = false;
+    }
     storage->preallocation = preallocation_of(config->preallocation);
     storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
     if (config->format != NULL)
@@ -220,6 +228,11 @@ enum atl_code storage_config_require(const struct storage_config *config, const 
     return ATL_OK;
 }
 
+enum storage_access storage_access_of(const struct storage_definition *storage)
+{
+    return storage->type != NULL ? storage->type->access : STORAGE_DIRECT;
+}
+
 bool storage_is_on_node(const struct storage_definition *storage, const char *node)
 {
     if (storage->nodes == NULL)
@@ -270,6 +283,10 @@ enum atl_code storage_check_usable(const struct storage_definition *storage, con
     if (storage->type == NULL || storage->type->keys == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage '%s': there is no driver for type '%s'",
                         storage->id, storage->type_name);
+    const char *key = NULL;
+    const char *obstacle = storage_type_obstacle(storage->type, storage_settings(storage), &key);
+    if (obstacle != NULL)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage '%s': %s", storage->id, obstacle);
     if (content != STORAGE_CONTENTS && !storage_supports_content(storage, content))
         return atl_fail(err, ATL_E_INVALID, field, "storage '%s' does not support content type '%s'",
                         storage->id, storage_content_to_text(content));
@@ -286,6 +303,8 @@ Atoll__Storage__V1__Entry *storage_api_entry(const struct storage_definition *st
         *config = *entry->config;
     config->content = atl_arena_strdup(arena, storage->content_text);
     pb_storage_config_set_shared(config, storage->shared);
+    if (storage_access_of(storage) == STORAGE_MOUNTED && config->path == NULL)
+        pb_storage_config_copy_path(config, arena, storage->path);
     entry->config = config;
     entry->digest = atl_arena_strdup(arena, digest);
     return entry;

@@ -25,6 +25,13 @@ enum storage_preallocation {
     STORAGE_PREALLOCATE_FULL,
 };
 
+/* How the agent reaches the data. */
+enum storage_access {
+    STORAGE_DIRECT,  /* by itself */
+    STORAGE_MOUNTED, /* as files, after storage-worker has mounted them */
+    STORAGE_DEVICES, /* as devices, which storage-worker manages; the names of the volumes are plain */
+};
+
 /* A storage type of the API, with or without a driver. */
 struct storage_type {
     const char *name;
@@ -32,9 +39,9 @@ struct storage_type {
     uint32_t default_contents;
     uint32_t formats; /* bits 1 << enum storage_format that may be allocated */
     enum storage_format default_format;
-    bool shared;              /* always shared between nodes */
     const char *const *keys;  /* accepted settings, NULL-terminated; NULL: not implemented */
     const char *const *fixed; /* settings that are required at creation and cannot change */
+    enum storage_access access;
 };
 
 /* NULL: no such type. */
@@ -59,6 +66,7 @@ struct storage_secrets {
     const char *key;           /* the key file for new backups */
     const char *master_pubkey; /* PEM */
     const struct storage_keyring *keyring;
+    const char *credential; /* for storage-worker; "": the storage has none; NULL: it was not read */
 };
 
 /* One storage with defaults filled in. */
@@ -108,6 +116,9 @@ const struct storage_definition *storage_config_find(const struct storage_config
 ATL_MUST_CHECK enum atl_code storage_config_require(const struct storage_config *config, const char *id,
                                                     const struct storage_definition **ret_storage,
                                                     struct atl_error *err);
+
+/* STORAGE_DIRECT for an unknown type. */
+enum storage_access storage_access_of(const struct storage_definition *storage);
 
 bool storage_is_on_node(const struct storage_definition *storage, const char *node);
 bool storage_supports_content(const struct storage_definition *storage, enum storage_content content);

@@ -32,6 +32,8 @@ static enum atl_code choose_format(const struct storage_definition *storage,
         format = named;
     if (options->format != NULL && !storage_format_from_text(options->format, &format))
         return atl_fail(err, ATL_E_INVALID, "format", "'%s' is not a volume format", options->format);
+    if (options->format_is_wish && format != STORAGE_SUBVOL && (storage->type->formats & 1U << format) == 0)
+        format = storage->default_format;
     if (has_ending && format != named)
         return atl_fail(err, ATL_E_INVALID, "format", "format '%s' does not match the name '%s'",
                         options->format, options->name);
@@ -76,6 +78,15 @@ static enum atl_code plan_size(const struct storage_alloc_options *options, enum
     return ATL_OK;
 }
 
+/* `file` has an extension, which a plain name loses. */
+static bool name_volume(struct storage_volume *volume, char *file)
+{
+    if (!volume->is_plain)
+        return storage_volume_of_file(STORAGE_IMAGES, volume->vmid, file, volume);
+    *strrchr(file, '.') = '\0';
+    return storage_volume_of_plain(file, volume);
+}
+
 enum atl_code storage_plan_alloc(const struct storage_definition *storage,
                                  const struct storage_alloc_options *options, struct storage_plan *ret_plan,
                                  struct atl_error *err)
@@ -103,7 +114,10 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
         (void)atl_copy(file, sizeof file, options->name);
     else
         (void)snprintf(file, sizeof file, "%s.%s", options->name, ending);
-    plan.volume = (struct storage_volume){.content = STORAGE_IMAGES, .format = format, .vmid = options->vmid};
+    plan.volume = (struct storage_volume){.content = STORAGE_IMAGES,
+                                          .format = format,
+                                          .vmid = options->vmid,
+                                          .is_plain = storage_access_of(storage) == STORAGE_DEVICES};
     if (!plan.next_free) {
         char base[32];
         const int length = snprintf(base, sizeof base, "base-%u-disk-", options->vmid);
@@ -111,7 +125,7 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
             code = check_name(file, options->vmid, format, err);
         if (code != ATL_OK)
             return code;
-        if (!storage_volume_of_file(STORAGE_IMAGES, options->vmid, file, &plan.volume))
+        if (!name_volume(&plan.volume, file))
             return atl_fail(err, ATL_E_INVALID, "filename", "'%s' is not a valid volume name", options->name);
     }
     (void)atl_copy(plan.volume.storage, sizeof plan.volume.storage, storage->id);
@@ -128,7 +142,7 @@ void storage_plan_name(struct storage_plan *plan, uint32_t disk)
     (void)snprintf(file, sizeof file, "%s-%u-disk-%u.%s",
                    plan->volume.format == STORAGE_SUBVOL ? "subvol" : "vm", plan->volume.vmid, disk,
                    storage_format_to_text(plan->volume.format));
-    bool named = storage_volume_of_file(STORAGE_IMAGES, plan->volume.vmid, file, &plan->volume);
+    bool named = name_volume(&plan->volume, file);
     atl_assert(named);
     (void)atl_copy(plan->volume.storage, sizeof plan->volume.storage, storage);
 }
@@ -203,9 +217,24 @@ const char *storage_volume_folder(const struct storage_definition *storage,
     return atl_arena_format(arena, "%s/%u", dir, volume->vmid);
 }
 
+/* Two entries for one volume group or one pool give the same text. */
+static const char *place_of_devices(const struct storage_definition *storage, struct atl_arena *arena)
+{
+    const Atoll__Storage__V1__Config *settings = storage_settings(storage);
+    if (settings->vgname != NULL)
+        return atl_arena_format(arena, "/dev/%s", settings->vgname);
+    if (strcmp(storage->type_name, "rbd") != 0)
+        return atl_arena_format(arena, "%s:", storage->id);
+    return atl_arena_format(arena, "rbd:%s/%s/%s", settings->monhost != NULL ? settings->monhost : "",
+                            settings->pool != NULL ? settings->pool : "rbd",
+                            settings->namespace_ != NULL ? settings->namespace_ : "");
+}
+
 const char *storage_volume_path(const struct storage_definition *storage, const struct storage_volume *volume,
                                 struct atl_arena *arena)
 {
+    if (storage_access_of(storage) == STORAGE_DEVICES)
+        return atl_arena_format(arena, "%s/%s", place_of_devices(storage, arena), volume->file);
     const char *folder = storage_volume_folder(storage, volume, arena);
     if (folder == NULL || storage->path == NULL)
         return NULL;

@@ -15,13 +15,15 @@ struct storage_alloc_options {
     const char *format; /* NULL: from the name's extension, or the storage's default */
     const char *name;   /* "vm-100-disk-7.qcow2", extension optional; NULL: next free name */
     uint64_t size_bytes;
-    bool takes_base; /* the name may be that of a base volume */
+    bool takes_base;     /* the name may be that of a base volume */
+    bool format_is_wish; /* a storage that lacks the format takes its default */
 };
 
 struct storage_plan {
     struct storage_volume volume; /* storage is set; file is empty until a name is chosen */
     uint64_t size_bytes;
-    bool next_free; /* take the lowest free disk number */
+    bool next_free;    /* take the lowest free disk number */
+    bool may_be_dirty; /* the volume need not read as zeros */
 };
 
 /*
@@ -54,7 +56,7 @@ uint64_t storage_size_round(uint64_t size_bytes);
 /* Folder of a volume below the storage's path: "images/100", "template/iso". NULL: it has none. */
 const char *storage_volume_folder(const struct storage_definition *storage,
                                   const struct storage_volume *volume, struct atl_arena *arena);
-/* Absolute path of a volume, or NULL. */
+/* Absolute path of a volume, or NULL. For a device it is only a text that identifies the volume. */
 const char *storage_volume_path(const struct storage_definition *storage, const struct storage_volume *volume,
                                 struct atl_arena *arena);
 

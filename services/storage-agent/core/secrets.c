@@ -13,6 +13,27 @@ static bool ends_with(const char *text, const char *ending)
     return length > strlen(ending) && strcmp(text + length - strlen(ending), ending) == 0;
 }
 
+const char *storage_credential_path(const char *type, const char *id, struct atl_arena *arena)
+{
+    if (strcmp(type, "rbd") == 0)
+        return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.keyring", id);
+    if (strcmp(type, "cephfs") == 0)
+        return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.secret", id);
+    if (strcmp(type, "cifs") == 0 || strcmp(type, "plugin") == 0)
+        return atl_arena_format(arena, STORAGE_SECRETS "%s.pw", id);
+    return NULL;
+}
+
+const char *storage_credential_read(const char *type, const void *bytes, size_t size, struct atl_arena *arena)
+{
+    static const char key[] = "password=";
+    char *text = atl_text_decode(bytes, size, arena, NULL);
+    if (strcmp(type, "rbd") == 0 || strcmp(type, "cephfs") == 0)
+        return text;
+    text[strcspn(text, "\r\n")] = '\0';
+    return strncmp(text, key, sizeof key - 1) == 0 ? text + sizeof key - 1 : text;
+}
+
 void storage_secrets_add(struct storage_config *config, const char *path, const void *bytes, size_t size,
                          struct atl_arena *arena)
 {

@@ -4,6 +4,7 @@
  *     priv/storage/ID.enc           the key file for new backups
  *     priv/storage/ID.master.pem    the public master key
  *     priv/storage/keys/HEX.enc     a key that a storage had earlier; Atoll never deletes a key
+ *     priv/ceph/ID.keyring          the keyring of an rbd storage; ID.secret for cephfs
  */
 #ifndef STORAGE_CORE_SECRETS_H
 #define STORAGE_CORE_SECRETS_H
@@ -11,7 +12,14 @@
 #include "backup/format/key.h"
 #include "core/config.h"
 
-#define STORAGE_SECRETS "priv/storage/"
+#define STORAGE_SECRETS      "priv/storage/"
+#define STORAGE_CEPH_SECRETS "priv/ceph/"
+
+/* Returns the file in the tree that has the credential for storage-worker, or NULL if the type has none. */
+const char *storage_credential_path(const char *type, const char *id, struct atl_arena *arena);
+/* Returns the credential in such a file. A password may follow "password=". */
+const char *storage_credential_read(const char *type, const void *bytes, size_t size,
+                                    struct atl_arena *arena);
 
 /* Gives a copy of one file below STORAGE_SECRETS to the storage that it belongs to. Ignores other files. */
 void storage_secrets_add(struct storage_config *config, const char *path, const void *bytes, size_t size,

@@ -100,7 +100,9 @@ bool storage_snapshot_overlay(const struct storage_image_file *file, const char 
         atl_big_endian_get(entry + DISK_SIZE_AT, 8) == atl_big_endian_get(head + SIZE_AT, 8))
         return false;
     point_to_snapshot(head, entry);
-    *ret_overlay = (struct storage_overlay){
-        .bytes = overlay, .size = size, .length = describe_overlay(overlay, file->length)};
+    *ret_overlay = (struct storage_overlay){.bytes = overlay,
+                                            .size = size,
+                                            .disk_bytes = atl_big_endian_get(entry + DISK_SIZE_AT, 8),
+                                            .length = describe_overlay(overlay, file->length)};
     return true;
 }

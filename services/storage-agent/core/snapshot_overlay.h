@@ -14,7 +14,8 @@ struct storage_image_file {
 struct storage_overlay {
     const uint8_t *bytes;
     size_t size;
-    uint64_t length; /* of the file; zeros follow the bytes */
+    uint64_t length;     /* of the file; zeros follow the bytes */
+    uint64_t disk_bytes; /* the size of the snapshot */
 };
 
 /* Returns false if a read fails, if the image has no such snapshot, or if the snapshot has the disk's size.

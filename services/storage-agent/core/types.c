@@ -15,7 +15,8 @@ enum {
     ALL_FILES = BIT(STORAGE_VZTMPL) | BIT(STORAGE_ISO) | BIT(STORAGE_BACKUP) | BIT(STORAGE_SNIPPETS) |
                 BIT(STORAGE_IMPORT),
     DISKS = BIT(STORAGE_IMAGES) | BIT(STORAGE_ROOTDIR),
-    FILE_FORMATS = BIT(STORAGE_RAW) | BIT(STORAGE_QCOW2) | BIT(STORAGE_VMDK) | BIT(STORAGE_SUBVOL),
+    IMAGE_FORMATS = BIT(STORAGE_RAW) | BIT(STORAGE_QCOW2) | BIT(STORAGE_VMDK),
+    FILE_FORMATS = IMAGE_FORMATS | BIT(STORAGE_SUBVOL),
 };
 
 static const char *const dir_keys[] = {
@@ -45,25 +46,50 @@ static const char *const pbs_keys[] = {
     "bwlimit",  NULL};
 static const char *const pbs_fixed[] = {"datastore", NULL};
 
+#define ANY_KEYS "nodes", "disable", "content", "bwlimit", "shared"
+#define FILE_KEYS                                                                                            \
+    ANY_KEYS, "path", "content-dirs", "prune-backups", "max-protected-backups", "mkdir", "create-base-path", \
+        "create-subdirs"
+#define IMAGE_KEYS FILE_KEYS, "format", "preallocation"
+#define KEYS(...)  ((const char *const[]){__VA_ARGS__, NULL})
+
+static const char *const none_fixed[] = {NULL};
+
 static const struct storage_type types[] = {
-    {"dir", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW, false, dir_keys,
-     dir_fixed},
-    {"btrfs", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, BIT(STORAGE_RAW) | BIT(STORAGE_SUBVOL),
-     STORAGE_RAW, false, NULL, NULL},
-    {"nfs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), FILE_FORMATS, STORAGE_RAW, true, NULL, NULL},
-    {"cifs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), FILE_FORMATS, STORAGE_RAW, true, NULL, NULL},
-    {"cephfs", ALL_FILES & ~BIT(STORAGE_IMPORT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, true, NULL, NULL},
-    {"lvm", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW, false, NULL, NULL},
-    {"lvmthin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW, false, NULL, NULL},
-    {"zfspool", DISKS, DISKS, BIT(STORAGE_RAW) | BIT(STORAGE_SUBVOL), STORAGE_RAW, false, NULL, NULL},
-    {"zfs", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW, true, NULL, NULL},
-    {"rbd", DISKS, BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW, true, NULL, NULL},
-    {"iscsi", BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_IMAGES), 0, STORAGE_RAW, true, NULL,
-     NULL},
-    {"iscsidirect", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), 0, STORAGE_RAW, true, NULL, NULL},
-    {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, true,
-     pbs_keys, pbs_fixed},
-    {"esxi", BIT(STORAGE_IMPORT), BIT(STORAGE_IMPORT), 0, STORAGE_RAW, true, NULL, NULL},
+    {"dir", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW, dir_keys,
+     dir_fixed, STORAGE_DIRECT},
+    {"nfs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), FILE_FORMATS, STORAGE_RAW,
+     KEYS(IMAGE_KEYS, "server", "export", "options"), KEYS("server", "export"), STORAGE_MOUNTED},
+    {"cifs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
+     KEYS(IMAGE_KEYS, "server", "share", "subdir", "username", "password", "domain", "smbversion", "options"),
+     KEYS("server", "share"), STORAGE_MOUNTED},
+    {"glusterfs", ALL_FILES | BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
+     KEYS(IMAGE_KEYS, "server", "server2", "volume"), KEYS("server", "volume"), STORAGE_MOUNTED},
+    {"cephfs", ALL_FILES, BIT(STORAGE_BACKUP), 0, STORAGE_RAW,
+     KEYS(FILE_KEYS, "monhost", "username", "keyring", "subdir", "fs-name", "fuse", "options"), none_fixed,
+     STORAGE_MOUNTED},
+    {"lvm", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
+     KEYS(ANY_KEYS, "vgname", "saferemove", "saferemove-stepsize", "tagged_only"), KEYS("vgname"),
+     STORAGE_DEVICES},
+    {"lvmthin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW, KEYS(ANY_KEYS, "vgname", "thinpool"),
+     KEYS("vgname", "thinpool"), STORAGE_DEVICES},
+    {"rbd", DISKS, BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
+     KEYS(ANY_KEYS, "monhost", "pool", "data-pool", "namespace", "username", "keyring", "krbd"), none_fixed,
+     STORAGE_DEVICES},
+    {"plugin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
+     KEYS(ANY_KEYS, "plugin", "path", "server", "port", "pool", "username", "password", "options"),
+     KEYS("plugin"), STORAGE_DEVICES},
+    {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, pbs_keys,
+     pbs_fixed, STORAGE_DIRECT},
+    /* These have no driver. */
+    {.name = "btrfs", .contents = ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), .default_contents = DISKS},
+    {.name = "zfspool", .contents = DISKS, .default_contents = DISKS},
+    {.name = "zfs", .contents = BIT(STORAGE_IMAGES), .default_contents = BIT(STORAGE_IMAGES)},
+    {.name = "iscsi",
+     .contents = BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT),
+     .default_contents = BIT(STORAGE_IMAGES)},
+    {.name = "iscsidirect", .contents = BIT(STORAGE_IMAGES), .default_contents = BIT(STORAGE_IMAGES)},
+    {.name = "esxi", .contents = BIT(STORAGE_IMPORT), .default_contents = BIT(STORAGE_IMPORT)},
 };
 
 const struct storage_type *storage_type_find(const char *name)
@@ -124,9 +150,24 @@ static void check_content(const struct storage_type *type, const char *content, 
     }
 }
 
+const char *storage_type_obstacle(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
+                                  const char **ret_key)
+{
+    *ret_key = config->krbd ? "krbd" : "shared";
+    if (config->krbd)
+        return "Atoll does not map RBD images through the kernel; set krbd to 0";
+    if (config->shared && strncmp(type->name, "lvm", 3) == 0)
+        return "Atoll cannot share a volume group between nodes";
+    return NULL;
+}
+
 static void check_values(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
                          struct atl_arena *arena, struct atl_errors *errors)
 {
+    const char *key = NULL;
+    const char *obstacle = storage_type_obstacle(type, config, &key);
+    if (obstacle != NULL)
+        atl_errors_add(errors, key, "%s", obstacle);
     check_keys(type, config, errors);
     if (config->content != NULL)
         check_content(type, config->content, arena, errors);

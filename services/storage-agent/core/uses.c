@@ -58,7 +58,8 @@ static void resolve_volume(const struct storage_uses *uses, struct storage_use *
     use->path = use->volid;
     use->storage = storage_config_find(uses->config,
                                        atl_arena_strndup(uses->arena, use->volid, strcspn(use->volid, ":")));
-    if (use->storage == NULL || use->storage->path == NULL ||
+    if (use->storage == NULL ||
+        (use->storage->path == NULL && storage_access_of(use->storage) != STORAGE_DEVICES) ||
         storage_volume_parse(use->volid, NULL, &volume, NULL) != ATL_OK)
         return;
     use->path = storage_volume_path(use->storage, &volume, uses->arena);

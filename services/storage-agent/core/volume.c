@@ -228,6 +228,41 @@ static bool parse_disk(const char *name, struct storage_volume *ret_volume)
     return true;
 }
 
+bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume)
+{
+    struct storage_volume volume = {.base = strncmp(file, "base-", 5) == 0, .is_plain = true};
+    if (!storage_file_name_ok(file) || !disk_file_ok(file) || (!volume.base && strncmp(file, "vm-", 3) != 0))
+        return false;
+    const char *owner = strchr(file, '-') + 1;
+    const size_t used = parse_vmid(owner, &volume.vmid);
+    if (used == 0 || owner[used] != '-' || owner[used + 1] == '\0' ||
+        storage_format_of_name(STORAGE_IMAGES, file, &volume.format))
+        return false;
+    (void)atl_copy(volume.file, sizeof volume.file, file); /* fits: storage_file_name_ok */
+    (void)atl_copy(volume.name, sizeof volume.name, file);
+    *ret_volume = volume;
+    return true;
+}
+
+/* Parses "vm-100-disk-0". For a linked clone, the name of the base volume precedes it. */
+static bool parse_plain(const char *name, struct storage_volume *ret_volume)
+{
+    const char *slash = strchr(name, '/');
+    struct storage_volume below;
+    char first[STORAGE_FILE_MAX] = "";
+    if (slash == NULL)
+        return storage_volume_of_plain(name, ret_volume);
+    if ((size_t)(slash - name) >= sizeof first)
+        return false;
+    memcpy(first, name, (size_t)(slash - name));
+    if (!storage_volume_of_plain(first, &below) || !below.base ||
+        !storage_volume_of_plain(slash + 1, ret_volume))
+        return false;
+    (void)atl_copy(ret_volume->name, sizeof ret_volume->name, name); /* two file names fit */
+    (void)atl_copy(ret_volume->parent, sizeof ret_volume->parent, first);
+    return true;
+}
+
 /* Parses "backup/vm/100/2026-01-31T11:00:00Z". */
 static bool parse_snapshot(const char *name, struct storage_volume *ret_volume)
 {
@@ -280,7 +315,7 @@ static bool parse_name(const char *name, struct storage_volume *ret_volume)
         if (strncmp(name, folder, length) == 0 && name[length] == '/')
             return storage_volume_of_file(foldered[i], 0, name + length + 1, ret_volume);
     }
-    return parse_disk(name, ret_volume);
+    return parse_disk(name, ret_volume) || parse_plain(name, ret_volume);
 }
 
 enum atl_code storage_volume_parse_name(const char *name, const char *field,
@@ -326,7 +361,8 @@ enum atl_code storage_volume_as_base(const struct storage_volume *volume, struct
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "'%s' is a linked clone; move the disk first, which makes it independent",
                         volume->name);
-    const char *volid = atl_arena_format(&arena, "%s:%u/base%s%s", volume->storage, volume->vmid,
+    const char *folder = volume->is_plain ? "" : atl_arena_format(&arena, "%u/", volume->vmid);
+    const char *volid = atl_arena_format(&arena, "%s:%sbase%s%s", volume->storage, folder,
                                          rest != NULL ? "" : "-", rest != NULL ? rest : volume->file);
     return storage_volume_parse(volid, NULL, ret_base, err);
 }

@@ -4,6 +4,7 @@
  * An id is STORAGE:NAME. NAME is one of
  *     100/vm-100-disk-0.qcow2    a disk (base-...: template disk; subvol-100-disk-0.subvol: folder)
  *     90/base-90-disk-0.qcow2/100/vm-100-disk-0.qcow2    a linked clone with its base volume
+ *     vm-100-disk-0  base-90-disk-0/vm-100-disk-0    plain names: a device, and a linked clone of one
  *     iso/debian.iso  vztmpl/x.tar.zst  snippets/x.yaml  import/x.qcow2  backup/vzdump-qemu-100-...
  *     backup/vm/100/2026-01-31T11:00:00Z    a snapshot in a backup store; `ct` for a container
  * The path of an accepted id always stays inside its content folder.
@@ -77,6 +78,7 @@ struct storage_volume {
     enum storage_format format;
     uint32_t vmid; /* owner; 0: none */
     bool base;     /* a template's disk */
+    bool is_plain; /* the name has neither folder nor extension */
 };
 
 /*
@@ -100,6 +102,9 @@ const char *storage_volume_to_text(const struct storage_volume *volume, struct a
  */
 bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const char *file,
                             struct storage_volume *ret_volume);
+
+/* Builds the volume for a plain name such as "vm-100-disk-0". Returns false if the name has no owner. */
+bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume);
 
 /* True for a backup in a backup store. Its `file` is its time. */
 bool storage_volume_is_store_backup(const struct storage_volume *volume);

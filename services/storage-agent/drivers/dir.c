@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "drivers/mounted.h"
 #include "drivers/replica.h"
 
 enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
@@ -27,11 +28,27 @@ enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name
     return atl_fail(err, code, NULL, "%s '%s': %s", what, name, strerror(errno));
 }
 
+static enum atl_code check_mountpoint(const struct storage_definition *storage, struct atl_error *err)
+{
+    struct statx info;
+    if (statx(AT_FDCWD, storage->mountpoint, 0, STATX_BASIC_STATS, &info) < 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: '%s': %s", storage->id,
+                        storage->mountpoint, strerror(errno));
+    if ((info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: nothing is mounted at '%s'",
+                        storage->id, storage->mountpoint);
+    return ATL_OK;
+}
+
 enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_fd, struct atl_error *err)
 {
     if (storage->path == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: it has no usable path",
                         storage->id);
+    if (storage_access_of(storage) == STORAGE_MOUNTED && storage_mounted_enter(storage, err) != ATL_OK)
+        return ATL_E_STATE;
+    if (storage->mountpoint != NULL && check_mountpoint(storage, err) != ATL_OK)
+        return ATL_E_STATE;
     int fd = open(storage->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: cannot open '%s': %s",
@@ -110,23 +127,11 @@ static enum atl_code create_base_folder(const char *path, struct atl_error *err)
     }
 }
 
-static enum atl_code check_mountpoint(const struct storage_definition *storage, struct atl_error *err)
-{
-    struct statx info;
-    if (statx(AT_FDCWD, storage->mountpoint, 0, STATX_BASIC_STATS, &info) < 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: '%s': %s", storage->id,
-                        storage->mountpoint, strerror(errno));
-    if ((info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: nothing is mounted at '%s'",
-                        storage->id, storage->mountpoint);
-    return ATL_OK;
-}
-
 static enum atl_code dir_activate(const struct storage_definition *storage, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     enum atl_code code = ATL_OK;
-    if (storage->mountpoint != NULL)
+    if (storage->mountpoint != NULL && storage->create_base)
         code = check_mountpoint(storage, err);
     if (code == ATL_OK && storage->path != NULL && storage->create_base && access(storage->path, F_OK) < 0)
         code = create_base_folder(storage->path, err);
@@ -157,6 +162,7 @@ static enum atl_code dir_read_usage(const struct storage_definition *storage, st
     ret_usage->total_bytes = (uint64_t)vfs.f_blocks * vfs.f_frsize;
     ret_usage->used_bytes = (uint64_t)(vfs.f_blocks - vfs.f_bfree) * vfs.f_frsize;
     ret_usage->avail_bytes = (uint64_t)vfs.f_bavail * vfs.f_frsize;
+    ret_usage->has_snapshots = ret_usage->has_clones = true;
     return ATL_OK;
 }
 
@@ -228,9 +234,14 @@ static enum atl_code dir_open(const struct storage_definition *storage, const st
 
 /* QEMU opens the files that an image names, and libvirt gives them to QEMU's user. */
 static enum atl_code dir_prepare(const struct storage_definition *storage,
-                                 const struct storage_volume *volume, struct atl_error *err)
+                                 const struct storage_volume *volume, struct storage_preparation *preparation,
+                                 struct atl_error *err)
 {
     struct storage_volume link = *volume;
+    if (preparation->snapshot != NULL) /* a copy next to the volume */
+        preparation->path =
+            atl_arena_format(preparation->arena, "%s@%s",
+                             storage_volume_path(storage, volume, preparation->arena), preparation->snapshot);
     for (int depth = 0; depth < BASES_MAX; depth++) {
         struct storage_image image = {0};
         ATL_CLOSE_AT_EXIT int fd = -1;
@@ -349,7 +360,6 @@ static enum atl_code dir_list(const struct storage_definition *storage, enum sto
 }
 
 const struct storage_driver storage_driver_dir = {
-    .type = "dir",
     .replicas = &storage_replica_driver_dir,
     .activate = dir_activate,
     .read_usage = dir_read_usage,

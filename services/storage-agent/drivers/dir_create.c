@@ -351,14 +351,10 @@ enum atl_code dir_fill(const struct storage_definition *storage, const struct st
                        uint64_t size_bytes, const struct storage_fs_options *fs,
                        const struct storage_folder_copy *control, struct atl_error *err)
 {
-    char option[96];
     enum atl_code code = write_image(storage, slot, size_bytes, control, err);
     if (code != ATL_OK || fs == NULL || fs->filesystem == NULL)
         return code;
-    (void)snprintf(option, sizeof option, "root_owner=%u:%u,nodiscard,lazy_itable_init=1,lazy_journal_init=1",
-                   fs->root_id, fs->root_id);
-    const char *const argv[] = {"mkfs.ext4", "-q", "-F", "-m", "0", "-E", option, "/proc/self/fd/3", NULL};
-    return run_tool(argv, slot->fd, control, err);
+    return storage_make_file_system(slot->fd, fs, true, control, err);
 }
 
 enum atl_code dir_alloc(const struct storage_definition *storage, const struct storage_plan *plan,

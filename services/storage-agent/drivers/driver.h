@@ -1,6 +1,6 @@
 /*
- * The driver interface for storage types. A new type needs a file with its table, and a line each in
- * drivers.c and core/types.c.
+ * The driver interface. There is one driver for folders, one for mounted folders, one for devices, and one
+ * for backup servers. A new type needs a line in core/types.c, and a driver in storage-worker.
  *
  * All functions block. They run in pool threads, concurrently even for one storage.
  * `storage` is borrowed and has passed storage_check_usable().
@@ -9,6 +9,7 @@
 #define STORAGE_DRIVERS_DRIVER_H
 
 #include "atoll/backup/v1/place.pb-c.h"
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
 #include "io/fs.h"
@@ -24,6 +25,13 @@ struct storage_usage {
     uint64_t total_bytes;
     uint64_t used_bytes;
     uint64_t avail_bytes;
+    bool has_snapshots;
+    bool has_clones;
+    /* These are for devices; see WorkerStatus in worker.proto. */
+    bool is_zeroed;
+    bool rolls_back_any;
+    bool freezes;
+    char warnings[4][160]; /* each may be empty */
 };
 
 struct storage_info {
@@ -36,6 +44,7 @@ struct storage_info {
     char encrypted[96]; /* fingerprint of the key, or "1" */
     char verified[16];  /* "ok" or "failed" */
     char verify_upid[256];
+    char path[256]; /* of a device; empty: see locate() */
 };
 
 /* A volume being created. Its name is reserved, but its data becomes visible only with the commit. */
@@ -45,6 +54,11 @@ struct storage_slot {
     char temporary[STORAGE_ID_MAX + 64]; /* file name in that folder */
     int fd;                              /* the file, open for reading and writing, or a subvol's folder */
     bool reserved;                       /* the name is reserved on disk */
+    /* A device has its size already, and it may hold old data. */
+    uint64_t device_bytes; /* 0: not a device */
+    bool is_zeroed;
+    bool may_be_dirty; /* fill() need not zero it */
+    int claim;         /* locks the name, while it is reserved */
 };
 
 /* Return false to stop the listing. info is NULL if the volume could not be inspected. */
@@ -56,12 +70,30 @@ struct storage_fs_options {
     uint32_t root_id;
 };
 
+/* Makes an ext4 file system. control gives cancellation, and may be NULL. */
+ATL_MUST_CHECK enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs,
+                                                      bool is_zeroed,
+                                                      const struct storage_folder_copy *control,
+                                                      struct atl_error *err);
+
+/* The input and the result of prepare(); see PathRequest in volume.proto. */
+struct storage_preparation {
+    const char *snapshot;
+    uint32_t holder_pid;
+    bool for_qemu;
+    struct atl_arena *arena;
+    const char *path; /* NULL: the volume's usual path */
+    Atoll__Storage__V1__NetworkSource *network;
+};
+
 /* How guests reach a volume, and what it supports; see VolumeInfo in volume.proto. */
 struct storage_location {
     const char *path;
     const char *kind;      /* "file", "block", "folder", "network" */
     const char *snapshots; /* "internal", "copy", "native"; NULL: none */
     bool linkable;
+    bool grows_outside;
+    bool freezes;
 };
 
 struct storage_snapshot {
@@ -82,7 +114,6 @@ struct storage_source {
 struct storage_replica_driver; /* drivers/replica.h */
 
 struct storage_driver {
-    const char *type;
     const struct storage_replica_driver *replicas; /* NULL: its volumes cannot be replicated */
     /*
      * It asks a backup server and holds only backups (storage_volume_is_store_backup()). Such a driver lacks
@@ -94,6 +125,8 @@ struct storage_driver {
      * Errors: ATL_E_STATE "storage 'x' is not active: ..."
      */
     enum atl_code (*activate)(const struct storage_definition *storage, struct atl_error *err);
+    /* Creates the folders of a new storage, if activate() does not. May be NULL. */
+    enum atl_code (*set_up)(const struct storage_definition *storage, struct atl_error *err);
     enum atl_code (*read_usage)(const struct storage_definition *storage, struct storage_usage *ret_usage,
                                 struct atl_error *err);
     /* vmid 0 matches any owner, and STORAGE_CONTENTS any content type. */
@@ -112,6 +145,9 @@ struct storage_driver {
     /* Reserves the planned name and opens a temporary file (a folder for a subvol) for the data. */
     enum atl_code (*reserve)(const struct storage_definition *storage, const struct storage_plan *plan,
                              struct storage_slot *ret_slot, struct atl_error *err);
+    /* Grows the device of a slot that has no data yet. NULL for files. */
+    enum atl_code (*fit)(const struct storage_definition *storage, struct storage_slot *slot,
+                         uint64_t size_bytes, struct atl_error *err);
     /* Makes an empty image of a reserved slot. control gives cancellation and progress, and may be NULL. */
     enum atl_code (*fill)(const struct storage_definition *storage, const struct storage_slot *slot,
                           uint64_t size_bytes, const struct storage_fs_options *fs,
@@ -146,7 +182,7 @@ struct storage_driver {
                                       const struct storage_volume *volume, struct atl_arena *arena);
     /* Activate and deactivate a volume on this node. Each may be NULL. */
     enum atl_code (*prepare)(const struct storage_definition *storage, const struct storage_volume *volume,
-                             struct atl_error *err);
+                             struct storage_preparation *preparation, struct atl_error *err);
     enum atl_code (*release)(const struct storage_definition *storage, const struct storage_volume *volume,
                              struct atl_error *err);
     /* volume.proto describes these three. With `draft`, snapshot() may only check the free space. */
@@ -202,6 +238,8 @@ struct storage_driver {
                                const void *bytes, size_t size, struct atl_error *err);
     /* Removes the temporary files that a killed agent of this node left behind. */
     void (*sweep)(const struct storage_definition *storage);
+    /* Runs every few seconds. May be NULL. */
+    void (*tidy)(const struct storage_definition *storage);
 };
 
 /* Returns the driver for this type, or NULL. */
@@ -215,6 +253,10 @@ ATL_MUST_CHECK enum atl_code storage_driver_require(const struct storage_definit
 /* Name of this node, part of the names of temporary files; set once at the start. */
 void storage_driver_set_node(const char *node);
 const char *storage_driver_node(void);
+/* The node's folders; set once at the start. */
+void storage_driver_set_folders(const char *run_dir, const char *state_dir);
+const char *storage_driver_run_dir(void);
+const char *storage_driver_state_dir(void);
 
 extern const struct storage_driver storage_driver_dir;
 

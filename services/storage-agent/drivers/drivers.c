@@ -2,21 +2,29 @@
 #include "drivers/driver.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "drivers/device.h"
+#include "drivers/mounted.h"
 #include "drivers/pbs.h"
+#include "transfer/run.h"
 
-static const struct storage_driver *const drivers[] = {&storage_driver_dir, &storage_driver_pbs};
+#define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
+
 static char node_name[STORAGE_ID_MAX] = "node";
+static char run_folder[STORAGE_PATH_MAX];
+static char state_folder[STORAGE_PATH_MAX];
 
 const struct storage_driver *storage_driver_find(const char *type)
 {
-    for (size_t i = 0; i < ATL_COUNT(drivers); i++) {
-        if (strcmp(drivers[i]->type, type) == 0)
-            return drivers[i];
-    }
-    return NULL;
+    const struct storage_type *known = storage_type_find(type);
+    if (known == NULL || known->keys == NULL)
+        return NULL;
+    if (known->access != STORAGE_DIRECT)
+        return known->access == STORAGE_MOUNTED ? storage_driver_mounted() : &storage_driver_device;
+    return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : &storage_driver_dir;
 }
 
 enum atl_code storage_driver_require(const struct storage_definition *storage,
@@ -38,6 +46,38 @@ void storage_driver_set_node(const char *node)
 const char *storage_driver_node(void)
 {
     return node_name;
+}
+
+void storage_driver_set_folders(const char *run_dir, const char *state_dir)
+{
+    (void)atl_copy(run_folder, sizeof run_folder, run_dir); /* the paths of sockets are much shorter */
+    (void)atl_copy(state_folder, sizeof state_folder, state_dir);
+}
+
+const char *storage_driver_run_dir(void)
+{
+    return run_folder;
+}
+
+const char *storage_driver_state_dir(void)
+{
+    return state_folder;
+}
+
+/* Old data in a journal could be replayed after a crash. */
+enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs, bool is_zeroed,
+                                       const struct storage_folder_copy *control, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *option =
+        atl_format("root_owner=%u:%u,nodiscard,lazy_itable_init=1,lazy_journal_init=%d", fs->root_id,
+                   fs->root_id, is_zeroed);
+    const char *const argv[] = {"mkfs.ext4", "-q", "-F", "-m", "0", "-E", option, "/proc/self/fd/3", NULL};
+    const struct storage_run run = {.argv = argv,
+                                    .fds = &fd,
+                                    .fd_count = 1,
+                                    .timeout = control == NULL ? FORMAT_TIMEOUT : 0,
+                                    .cancel = control != NULL ? control->cancel : NULL};
+    return storage_run(&run, err);
 }
 
 void storage_close_fd(int *fd)

@@ -423,7 +423,6 @@ static void pbs_sweep(const struct storage_definition *storage)
 }
 
 const struct storage_driver storage_driver_pbs = {
-    .type = "pbs",
     .is_backup_server = true,
     .activate = pbs_activate,
     .read_usage = pbs_read_usage,

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "drivers/mounted.h"
 #include "io/log.h"
 #include "io/random.h"
 
@@ -171,6 +172,7 @@ static void run_copy(struct atl_pool_job *pool_job)
 {
     struct storage_copy *copy = (struct storage_copy *)pool_job;
     copy->act(copy);
+    storage_mounted_leave();
 }
 
 static void on_copy_done(struct atl_pool_job *pool_job)
@@ -256,6 +258,16 @@ enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *poo
     copy->pool_job.run = run_copy;
     copy->pool_job.done = on_copy_done;
     return atl_pool_add(pool, &copy->pool_job, err);
+}
+
+size_t storage_copy_target_options(const struct storage_copy *copy, const char **words)
+{
+    size_t count = 0;
+    if (copy->slot.device_bytes != 0)
+        words[count++] = "-n";
+    if (copy->slot.device_bytes != 0 && copy->slot.is_zeroed)
+        words[count++] = "--target-is-zero";
+    return count;
 }
 
 enum atl_code storage_copy_read_source(struct storage_copy *copy, const char *name, struct atl_error *err)

@@ -55,6 +55,8 @@ void storage_copy_abandon(struct storage_copy *copy);
 ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
                                                 void (*act)(struct storage_copy *copy),
                                                 struct atl_error *err);
+/* Adds the words with which qemu-img convert writes to a device, and returns their number: at most 2. */
+size_t storage_copy_target_options(const struct storage_copy *copy, const char **words);
 /* Counts the running transfers to and from other nodes. */
 size_t storage_copies_moving(const struct storage_copies *copies);
 

@@ -9,6 +9,7 @@
 #define STORAGE_FOLDER_COPY_H
 
 #include <stdatomic.h>
+#include <sys/types.h>
 
 #include "pure/error.h"
 
@@ -20,7 +21,9 @@ struct storage_folder_copy {
     /* Start of an earlier pass to this target, in seconds since 1970, or 0. Older files are not read again.
      */
     int64_t copied_at;
-    bool syncs; /* syncs each file of a folder that it writes */
+    bool syncs;            /* syncs each file of a folder that it writes */
+    bool target_is_device; /* it keeps its size, which must suffice */
+    bool target_is_zeroed;
 
     uint64_t done_bytes;
     atl_ns started_at;
@@ -29,9 +32,11 @@ struct storage_folder_copy {
 /* from, to: both open files, or both open folders. Errors: ATL_E_LIMIT; ATL_E_CANCELLED; ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
                                                  struct atl_error *err);
-/* Copies the content of a regular file; `to` is open for reading and writing. Errors: as above. */
+/* Copies the content of a file or a device; `to` is open for reading and writing. Errors: as above. */
 ATL_MUST_CHECK enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from,
                                                       int to, struct atl_error *err);
+/* Finds the next range with data in a file or a device of this size. Returns false after an error. */
+bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole);
 /* Returns the disk space that a file or folder uses. Parts that cannot be read do not count. */
 uint64_t storage_folder_copy_measure(int fd);
 /* Can files from the file system of `from` share their blocks with files in `folder`? */

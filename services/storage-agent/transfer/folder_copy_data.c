@@ -12,6 +12,7 @@
 #include "io/loop.h"
 #include "io/wait.h"
 #include "transfer/folder_copy.h"
+#include "transfer/zeros.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
 
@@ -60,7 +61,7 @@ static bool block_differs(const struct data_op *op, off_t at, size_t size)
 {
     uint8_t *old = op->blocks + BLOCK_BYTES;
     if (at >= op->old_size)
-        return op->blocks[0] != 0 || memcmp(op->blocks, op->blocks + 1, size - 1) != 0;
+        return !storage_is_zeros(op->blocks, size);
     return pread(op->to, old, size, at) != (ssize_t)size || memcmp(op->blocks, old, size) != 0;
 }
 
@@ -91,32 +92,51 @@ static enum atl_code copy_hole(const struct data_op *op, off_t at, off_t end, st
     return copy_range(op, at, end, err);
 }
 
+bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole)
+{
+    off_t data = lseek(fd, at, SEEK_DATA);
+    if (data < 0 && errno == EINVAL) /* a device */
+        data = at;
+    if (data < 0 && errno != ENXIO)
+        return false;
+    *ret_data = data < 0 || data > size ? size : data;
+    const off_t hole = lseek(fd, *ret_data, SEEK_HOLE);
+    *ret_hole = hole <= *ret_data || hole > size ? size : hole;
+    return true;
+}
+
+/* *ret_old_size is the part of the target that may hold other data. */
+static enum atl_code size_target(const struct storage_folder_copy *folder_copy, int to, off_t size,
+                                 off_t *ret_old_size, struct atl_error *err)
+{
+    const off_t old_size = lseek(to, 0, SEEK_END);
+    if (old_size < 0 || (!folder_copy->target_is_device && ftruncate(to, size) < 0))
+        return storage_folder_copy_fail(err, NULL);
+    if (folder_copy->target_is_device && old_size < size)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the new volume is smaller than its source");
+    *ret_old_size = folder_copy->target_is_zeroed ? 0 : old_size;
+    return ATL_OK;
+}
+
 enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from, int to,
                                        struct atl_error *err)
 {
-    struct stat source;
-    struct stat target;
-    if (fstat(from, &source) < 0 || fstat(to, &target) < 0 || ftruncate(to, source.st_size) < 0)
-        return storage_folder_copy_fail(err, NULL);
-    if (source.st_size == 0 || ioctl(to, FICLONE, from) == 0)
+    struct data_op op = {.folder_copy = folder_copy, .from = from, .to = to};
+    const off_t size = lseek(from, 0, SEEK_END);
+    enum atl_code code = size >= 0 ? size_target(folder_copy, to, size, &op.old_size, err)
+                                   : storage_folder_copy_fail(err, NULL);
+    if (code != ATL_OK)
+        return code;
+    if (size == 0 || ioctl(to, FICLONE, from) == 0)
         return advance(folder_copy, 0, err);
     ATL_FREE_AT_EXIT uint8_t *blocks = atl_realloc(NULL, (size_t)2 * BLOCK_BYTES);
-    const struct data_op op = {
-        .folder_copy = folder_copy, .from = from, .to = to, .old_size = target.st_size, .blocks = blocks};
-    enum atl_code code = ATL_OK;
-    for (off_t at = 0; code == ATL_OK && at < source.st_size;) {
-        off_t data = lseek(from, at, SEEK_DATA);
-        if (data < 0 && errno != ENXIO)
+    op.blocks = blocks;
+    for (off_t at = 0, data = 0, hole = 0; code == ATL_OK && at < size; at = hole) {
+        if (!storage_next_extent(from, at, size, &data, &hole))
             return storage_folder_copy_fail(err, NULL);
-        if (data < 0 || data > source.st_size)
-            data = source.st_size;
-        off_t hole = lseek(from, data, SEEK_HOLE);
-        if (hole <= data || hole > source.st_size)
-            hole = source.st_size;
         code = copy_hole(&op, at, data, err);
         if (code == ATL_OK)
             code = copy_range(&op, data, hole, err);
-        at = hole;
     }
     return code;
 }

@@ -13,15 +13,27 @@
 
 /* --- copying, in a thread --- */
 
+/* Returns the storage for a temporary file, or NULL. copy->op is the id of the source's storage. */
+static const struct storage_definition *scratch_storage(const struct storage_copy *copy)
+{
+    if (copy->slot.device_bytes == 0)
+        return copy->storage;
+    return copy->op != NULL ? storage_config_find(&copy->config, copy->op) : NULL;
+}
+
 /* Replaces the source by its unpacked content, which goes into `scratch`. */
 static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slot *scratch,
                                    struct atl_error *err)
 {
     struct storage_usage usage = {0};
     enum storage_format named = STORAGE_RAW;
-    enum atl_code code = copy->driver->read_usage(copy->storage, &usage, err);
+    const struct storage_definition *storage = scratch_storage(copy);
+    if (storage == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "storage '%s' has no room for an unpacked file; unpack it first", copy->storage->id);
+    enum atl_code code = storage_driver_find(storage->type_name)->read_usage(storage, &usage, err);
     if (code == ATL_OK)
-        code = copy->driver->receive(copy->storage, scratch, err);
+        code = storage_driver_dir.receive(storage, scratch, err);
     const struct storage_unpack unpack = {.program = storage_format_to_text(copy->source_format),
                                           .from = copy->source,
                                           .to = scratch->fd,
@@ -42,7 +54,9 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
     code = storage_source_probe(copy->source, copy->probed_name, &copy->source_format, &size_bytes, err);
     if (code == ATL_OK && storage_format_is_compressed(copy->source_format))
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is compressed twice; unpack it first");
-    return code;
+    if (code != ATL_OK || copy->driver->fit == NULL)
+        return code;
+    return copy->driver->fit(copy->storage, &copy->slot, size_bytes, err);
 }
 
 /* qemu-img convert reads zeroes past the end of a truncated file and reports success. */
@@ -76,8 +90,10 @@ static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *
     const char *to = storage_format_to_text(copy->slot.volume.format);
     int fds[] = {copy->source, copy->slot.fd};
     (void)snprintf(rate, sizeof rate, "%" PRIu64, copy->limit_bytes_s);
-    const char *const argv[] = {"qemu-img",        "convert",         "-p", "-r", rate, "-f", from, "-O", to,
-                                "/proc/self/fd/3", "/proc/self/fd/4", NULL};
+    const char *argv[14] = {"qemu-img", "convert", "-p", "-r", rate, "-f", from, "-O", to};
+    size_t count = 9 + storage_copy_target_options(copy, argv + 9);
+    argv[count++] = "/proc/self/fd/3";
+    argv[count] = "/proc/self/fd/4";
     struct storage_run run = {
         .argv = argv, .fds = fds, .fd_count = 2, .cancel = &copy->cancel, .progress = &copy->progress};
     return storage_run(&run, err);
@@ -102,6 +118,9 @@ static enum atl_code measure_volume(struct storage_copy *copy, struct atl_error 
 {
     struct storage_image image = {0};
     struct stat st;
+    copy->size_bytes = copy->slot.device_bytes;
+    if (copy->size_bytes != 0)
+        return ATL_OK;
     if (fstat(copy->slot.fd, &st) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the new volume: %s", strerror(errno));
     enum atl_code code = storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err);
@@ -121,7 +140,8 @@ static void import_image(struct storage_copy *copy)
     if (code == ATL_OK)
         code = fill_volume(copy, &copy->err);
     storage_close_fd(&copy->source);
-    copy->driver->discard(copy->storage, &scratch);
+    if (scratch.temporary[0] != '\0')
+        storage_driver_dir.discard(scratch_storage(copy), &scratch);
     if (code == ATL_OK)
         code = measure_volume(copy, &copy->err);
     if (code == ATL_OK)
@@ -200,6 +220,8 @@ static void prepare_import(struct storage_job *job)
         storage_bandwidth_limit(copy->storage, STORAGE_CLONING,
                                 storage_bandwidth_limit(import_op->source_storage, STORAGE_CLONING, 0));
     import_op->options.size_bytes = copy->size_bytes;
+    if (import_op->source_storage != NULL)
+        copy->op = atl_arena_strdup(&copy->arena, import_op->source_storage->id);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(copy->storage, &import_op->options, &plan, &job->err);
     if (job->code == ATL_OK)

@@ -15,15 +15,16 @@
 #include "core/volume_chunk.h"
 #include "transfer/copy_job.h"
 #include "transfer/folder_tar.h"
+#include "transfer/zeros.h"
 #include "volumes/rpc_replica.h"
 
 enum { MOVES_MAX = 16, ANSWER_MAX = 600, FOLDER_CHUNK = 1 << 16 /* pipe capacity */ };
 #define CHANNEL         "volume"
 #define CONNECT_TIMEOUT (30 * ATL_SECOND)
 #define IDLE_TIMEOUT    (60 * ATL_SECOND)
-/* The sender may first flatten a disk of any size. The stream's probes notice a dead node. */
+/* The sender may first flatten a disk of any size, and the receiver may zero any part of one. The stream's
+ * probes notice a dead node. */
 #define FIRST_TIMEOUT  (INT64_MAX / 4)
-#define RESULT_TIMEOUT (600 * ATL_SECOND) /* the receiver must flush its page cache */
 #define FINISH_TIMEOUT (5 * ATL_SECOND)
 #define LENGTH_LIMIT   (2 * STORAGE_SIZE_MAX) /* a qcow2 file includes its snapshots */
 
@@ -35,6 +36,7 @@ struct move {
     int sink; /* destination of the received data; borrowed */
     atl_ns started_at;
     uint64_t sent;
+    atl_ns sent_at;
     char answer[ANSWER_MAX + 1]; /* the receiver's result */
     size_t answer_size;
     uint8_t buffer[STORAGE_VOLUME_CHUNK_HEAD + STORAGE_VOLUME_CHUNK_DATA_MAX];
@@ -104,7 +106,7 @@ static enum atl_code read_result(struct move *move, struct atl_error *err)
     for (size_t got = 1; got > 0 && move->answer_size < ANSWER_MAX; move->answer_size += got) {
         enum atl_code code =
             atl_stream_read(move->stream, move->answer + move->answer_size, ANSWER_MAX - move->answer_size,
-                            atl_clock_monotonic() + RESULT_TIMEOUT, &got, err);
+                            atl_clock_monotonic() + FIRST_TIMEOUT, &got, err);
         if (code != ATL_OK)
             return code;
     }
@@ -135,10 +137,21 @@ static enum atl_code send_chunk(struct move *move, const struct storage_volume_c
         add_to_sum(move, move->buffer, size);
     move->sent += size;
     enum atl_code code =
-        atl_stream_write(move->stream, move->buffer, size, atl_clock_monotonic() + IDLE_TIMEOUT, err);
+        atl_stream_write(move->stream, move->buffer, size, atl_clock_monotonic() + FIRST_TIMEOUT, err);
     if (code == ATL_OK && !chunk->end)
         code = check_for_rejection(move, err);
     return code == ATL_OK ? throttle_sender(move, err) : code;
+}
+
+/* A device does not show its holes. A chunk of zeros now and then keeps the receiver waiting. */
+static bool is_skipped(struct move *move, size_t size)
+{
+    const atl_ns now = atl_clock_monotonic();
+    if (move->copy->slot.volume.is_plain && now - move->sent_at < IDLE_TIMEOUT / 10 &&
+        storage_is_zeros(move->buffer + STORAGE_VOLUME_CHUNK_HEAD, size))
+        return true;
+    move->sent_at = now;
+    return false;
 }
 
 /* Sends one extent, a range without holes. */
@@ -155,8 +168,11 @@ static enum atl_code send_extent(struct move *move, uint64_t from, uint64_t to, 
         if (got <= 0)
             return atl_fail(err, ATL_E_IO, NULL, "cannot read the volume: %s",
                             got < 0 ? strerror(errno) : "it shrank during the transfer");
-        code = send_chunk(move, &(const struct storage_volume_chunk){.offset = at, .length = (uint32_t)got},
-                          err);
+        if (atomic_load(&move->copy->cancel))
+            return atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped");
+        if (!is_skipped(move, (size_t)got))
+            code = send_chunk(
+                move, &(const struct storage_volume_chunk){.offset = at, .length = (uint32_t)got}, err);
         at += (uint64_t)got;
         show_progress(move->copy, at, length);
     }
@@ -175,22 +191,17 @@ static enum atl_code send_end(struct move *move, uint64_t length, struct atl_err
 
 static enum atl_code send_file(struct move *move, struct atl_error *err)
 {
-    struct stat st;
-    int fd = move->copy->source;
+    const int fd = move->copy->source;
+    const off_t size = lseek(fd, 0, SEEK_END);
     enum atl_code code = ATL_OK;
-    if (fstat(fd, &st) < 0)
+    if (size < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the size of the volume: %s", strerror(errno));
-    for (off_t at = 0; at < st.st_size && code == ATL_OK;) {
-        off_t data = lseek(fd, at, SEEK_DATA);
-        if (data < 0 && errno == ENXIO)
-            break; /* a hole up to the end */
-        off_t hole = data >= 0 ? lseek(fd, data, SEEK_HOLE) : -1;
-        if (data < 0 || hole < 0)
+    for (off_t at = 0, data = 0, hole = 0; at < size && code == ATL_OK; at = hole) {
+        if (!storage_next_extent(fd, at, size, &data, &hole))
             return atl_fail(err, ATL_E_IO, NULL, "cannot read the volume: %s", strerror(errno));
-        code = send_extent(move, (uint64_t)data, (uint64_t)hole, (uint64_t)st.st_size, err);
-        at = hole;
+        code = send_extent(move, (uint64_t)data, (uint64_t)hole, (uint64_t)size, err);
     }
-    return code == ATL_OK ? send_end(move, (uint64_t)st.st_size, err) : code;
+    return code == ATL_OK ? send_end(move, (uint64_t)size, err) : code;
 }
 
 /* Sends the output of tar. *ret_length is its total size. */
@@ -291,6 +302,16 @@ static enum atl_code write_chunk(const struct move *move, const struct storage_v
     return ATL_OK;
 }
 
+/* The sender leaves out the holes. */
+static enum atl_code clear_gap(const struct move *move, uint64_t from, uint64_t to, struct atl_error *err)
+{
+    struct storage_copy *copy = move->copy;
+    if (copy->slot.device_bytes == 0 || copy->slot.is_zeroed)
+        return ATL_OK;
+    return storage_write_zeros(copy->slot.fd, from, to,
+                               &(const struct storage_folder_copy){.cancel = &copy->cancel}, err);
+}
+
 static enum atl_code receive_chunks(struct move *move, uint64_t limit, uint64_t *ret_length,
                                     struct atl_error *err)
 {
@@ -305,6 +326,8 @@ static enum atl_code receive_chunks(struct move *move, uint64_t limit, uint64_t 
         if (code == ATL_OK)
             code = atl_stream_read_all(move->stream, move->buffer + STORAGE_VOLUME_CHUNK_HEAD, chunk.length,
                                        atl_clock_monotonic() + IDLE_TIMEOUT, err);
+        if (code == ATL_OK)
+            code = clear_gap(move, from, chunk.offset, err);
         if (code != ATL_OK)
             return code;
         if (chunk.end)
@@ -326,7 +349,7 @@ static enum atl_code receive_chunks(struct move *move, uint64_t limit, uint64_t 
 static enum atl_code check_volume(struct storage_copy *copy, uint64_t length, struct atl_error *err)
 {
     uint64_t announced = copy->size_bytes;
-    if (ftruncate(copy->slot.fd, (off_t)length) < 0)
+    if (copy->slot.device_bytes == 0 && ftruncate(copy->slot.fd, (off_t)length) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot set the size of the volume: %s", strerror(errno));
     struct storage_image image = {0};
     enum atl_code code = storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err);

@@ -3,6 +3,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "transfer/copy_job.h"
+#include "worker/worker.h"
 
 struct alloc_op {
     struct storage_plan plan;
@@ -68,6 +69,8 @@ static void on_reserved(struct storage_job *job)
 {
     struct storage_copy *copy = ((struct alloc_op *)job->extra)->copy;
     if (job->code == ATL_OK) {
+        if (copy->slot.device_bytes != 0)
+            copy->size_bytes = copy->slot.device_bytes;
         pb_storage_allocated_volume_copy_job(describe(job, &copy->slot.volume, copy->size_bytes), &job->arena,
                                              copy->id);
         job->code = storage_copy_start(copy, job->agent->clone_pool, fill_volume, &job->err);
@@ -95,6 +98,16 @@ static void start_job(struct storage_job *job, struct alloc_op *op)
     storage_job_submit(job, reserve_volume);
 }
 
+/* A preallocation takes long, and so does a device that must be zeroed or formatted. */
+static bool takes_long(const struct storage_definition *storage, const struct alloc_op *op)
+{
+    struct storage_usage usage = {0};
+    if (!op->plan.volume.is_plain)
+        return storage_plan_step(storage, op->plan.volume.format, op->plan.size_bytes) < op->plan.size_bytes;
+    return op->fs.filesystem != NULL ||
+           !(op->plan.may_be_dirty || (storage_health_peek(storage, &usage) && usage.is_zeroed));
+}
+
 void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Storage__V1__AllocRequest *params = (const void *)input;
@@ -105,7 +118,8 @@ void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *inpu
                                             .purpose = purpose_of(params->purpose),
                                             .format = params->format,
                                             .name = params->name,
-                                            .size_bytes = params->size_bytes};
+                                            .size_bytes = params->size_bytes,
+                                            .format_is_wish = params->format_is_wish};
     struct alloc_op *op = atl_arena_new(&job->arena, struct alloc_op);
     op->fs = (struct storage_fs_options){.filesystem = params->filesystem, .root_id = params->root_id};
     job->extra = op;
@@ -113,14 +127,13 @@ void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *inpu
                             options.purpose == STORAGE_FOR_ROOTDIR ? STORAGE_ROOTDIR : STORAGE_IMAGES) ==
         ATL_OK)
         job->code = storage_plan_alloc(job->storage, &options, &op->plan, &job->err);
+    op->plan.may_be_dirty = params->may_be_dirty;
     if (job->code == ATL_OK && params->filesystem != NULL && op->plan.volume.format != STORAGE_RAW)
         job->code = atl_fail(&job->err, ATL_E_INVALID, "filesystem",
                              "only raw volumes can be formatted with a file system");
     if (job->code != ATL_OK)
         storage_job_fail(job);
-    else if (params->takes_job && !params->keep &&
-             storage_plan_step(job->storage, op->plan.volume.format, op->plan.size_bytes) <
-                 op->plan.size_bytes)
+    else if (params->takes_job && !params->keep && takes_long(job->storage, op))
         start_job(job, op);
     else
         storage_job_submit(job, allocate_volume);

@@ -24,6 +24,10 @@ static enum atl_code inspect_volume(struct storage_job *job, const char *volid, 
         return atl_fail(&job->err, ATL_E_ABSENT, NULL, "the name is invalid");
     if (job->driver->activate(job->storage, &job->err) != ATL_OK)
         return ATL_E_STATE;
+    if (job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES))
+        return atl_fail(&job->err, ATL_E_ABSENT, NULL, "the name is invalid");
+    if (job->volume.is_plain) /* a device is always raw */
+        return job->driver->inspect(job->storage, &job->volume, &(struct storage_info){0}, &job->err);
     code = job->driver->open(job->storage, &job->volume, &fd, &job->err);
     if (code == ATL_E_ABSENT)
         return atl_fail(&job->err, code, NULL, "the storage has no such volume");

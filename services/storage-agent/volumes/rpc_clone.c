@@ -1,5 +1,6 @@
 /* Full copies, base volumes, linked clones and renames; see volume.proto. */
 #include <string.h>
+#include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "transfer/copy_job.h"
@@ -13,15 +14,16 @@ struct clone_op {                             /* in the arena of the copy */
     const struct storage_driver *driver;
     struct storage_volume volume;
     const char *snapshot;
+    uint64_t used_bytes;
     struct storage_alloc_options options;
 };
 
+/* QEMU chooses between a file and a device by the name. */
 static const char *image_options(enum storage_format format, int fd, const char *backing,
                                  struct atl_arena *arena)
 {
-    return atl_arena_format(
-        arena, "{\"driver\":\"%s\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/%d\"}%s}",
-        storage_format_to_text(format), fd, backing);
+    return atl_arena_format(arena, "{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/%d\"}%s}",
+                            storage_format_to_text(format), fd, backing);
 }
 
 /* The file of the source is the overlay on top of its bytes; see snapshot_view.h. */
@@ -43,7 +45,7 @@ static enum atl_code run_convert(struct storage_copy *copy, const struct storage
     const char *argv[16] = {"qemu-img", "convert",
                             "-p",       atl_arena_format(arena, "-r%" PRIu64, copy->limit_bytes_s),
                             "-O",       storage_format_to_text(copy->slot.volume.format)};
-    size_t count = 6;
+    size_t count = 6 + storage_copy_target_options(copy, argv + 6);
     int fds[4] = {source->fd, copy->slot.fd, source->base_fd};
     unsigned int fd_count = source->base_fd >= 0 ? 3 : 2;
     const char *image = image_options(op->volume.format, 3, backing, arena);
@@ -81,7 +83,11 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
     struct storage_folder_copy folder_copy = {.cancel = &copy->cancel,
                                               .progress = &copy->progress,
                                               .total_bytes = storage_folder_copy_measure(source->fd),
-                                              .limit_bytes_s = copy->limit_bytes_s};
+                                              .limit_bytes_s = copy->limit_bytes_s,
+                                              .target_is_device = copy->slot.device_bytes != 0,
+                                              .target_is_zeroed = copy->slot.is_zeroed};
+    if (op->volume.is_plain)
+        folder_copy.total_bytes = op->used_bytes;
     if (source->base_fd >= 0)
         folder_copy.total_bytes += storage_folder_copy_measure(source->base_fd);
     bool is_verbatim =
@@ -90,6 +96,8 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
                                                   folder_copy.total_bytes, &copy->err);
     if (code != ATL_OK)
         return code;
+    if (op->volume.is_plain) /* its holes are read too */
+        folder_copy.total_bytes = copy->size_bytes;
     return is_verbatim ? storage_folder_copy(&folder_copy, source->fd, copy->slot.fd, &copy->err)
                        : convert_image(copy, source);
 }
@@ -109,6 +117,21 @@ static void clone_volume(struct storage_copy *copy)
         copy->driver->discard(copy->storage, &copy->slot);
 }
 
+/* A device gets its size before the copy, and the volume may have been resized since the snapshot. */
+static enum atl_code measure_snapshot(const struct clone_op *op, uint64_t *size_bytes, struct atl_error *err)
+{
+    struct storage_source source = {.fd = -1, .base_fd = -1};
+    enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, err);
+    const off_t end = code == ATL_OK && op->volume.format == STORAGE_RAW ? lseek(source.fd, 0, SEEK_END) : 0;
+    if (end > 0)
+        *size_bytes = (uint64_t)end;
+    if (code == ATL_OK && source.snapshot != NULL)
+        code = storage_snapshot_view_measure(source.fd, source.snapshot, size_bytes, err);
+    storage_close_fd(&source.fd);
+    storage_close_fd(&source.base_fd);
+    return code;
+}
+
 static void prepare_clone(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
@@ -116,7 +139,10 @@ static void prepare_clone(struct storage_job *job)
     struct storage_info info = {0};
     struct storage_plan plan = {0};
     job->code = op->driver->inspect(op->storage, &op->volume, &info, &job->err);
+    if (job->code == ATL_OK && op->snapshot != NULL && storage_access_of(copy->storage) == STORAGE_DEVICES)
+        job->code = measure_snapshot(op, &info.size_bytes, &job->err);
     copy->size_bytes = op->options.size_bytes = info.size_bytes;
+    op->used_bytes = info.used_bytes;
     if (job->code == ATL_OK)
         job->code = copy->driver->activate(copy->storage, &job->err);
     if (job->code == ATL_OK)
@@ -156,7 +182,8 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
         .vmid = params->vmid,
         .purpose = strcmp(params->purpose, "rootdir") == 0 ? STORAGE_FOR_ROOTDIR : STORAGE_FOR_IMAGES,
         .format = params->format != NULL ? atl_arena_strdup(&copy->arena, params->format)
-                                         : storage_format_to_text(volume->format)};
+                                         : storage_format_to_text(volume->format),
+        .format_is_wish = params->format == NULL};
     uint64_t limit = storage_bandwidth_limit(op->storage, STORAGE_CLONING, params->bwlimit_kib_s * 1024);
     copy->limit_bytes_s = storage_bandwidth_limit(copy->storage, STORAGE_CLONING, limit);
     copy->import_vmid = params->vmid;
@@ -213,6 +240,9 @@ static void link_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__LinkRequest *params = (const void *)job->input;
     struct storage_volume clone = {0};
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code != ATL_OK)
+        return;
     if (job->driver->locate(job->storage, &job->volume, &job->arena).linkable)
         job->code = job->driver->link(job->storage, &job->volume, params->vmid, &clone, &job->err);
     else

@@ -2,6 +2,18 @@
 #include "atoll/local/v1/local.msg.h"
 #include "storage.h"
 
+static void find_path(struct storage_job *job)
+{
+    struct storage_info info = {0};
+    Atoll__Local__V1__PathReply *reply = pb_local_path_reply_new(&job->arena);
+    if (job->volume.is_plain)
+        (void)!job->driver->inspect(job->storage, &job->volume, &info, NULL);
+    pb_local_path_reply_copy_path(
+        reply, &job->arena,
+        info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path);
+    job->output = &reply->base;
+}
+
 static void rpc_path(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Local__V1__PathRequest *in = (const void *)input;
@@ -12,10 +24,7 @@ static void rpc_path(struct atl_request *request, const ProtobufCMessage *input,
         storage_job_fail(job);
         return;
     }
-    Atoll__Local__V1__PathReply *reply = pb_local_path_reply_new(&job->arena);
-    pb_local_path_reply_set_path(reply, job->driver->locate(job->storage, &job->volume, &job->arena).path);
-    job->output = &reply->base;
-    storage_job_end(job);
+    storage_job_submit(job, find_path);
 }
 
 void storage_serve_path(struct storage_agent *agent)

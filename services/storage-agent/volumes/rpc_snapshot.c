@@ -38,7 +38,9 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     struct storage_copy *copy = NULL;
     if (job == NULL)
         return;
-    if (action != DELETE && job->driver->locate(job->storage, &job->volume, &job->arena).snapshots == NULL)
+    /* Only the driver of a device knows that, once its storage is active. */
+    if (action != DELETE && !job->volume.is_plain &&
+        job->driver->locate(job->storage, &job->volume, &job->arena).snapshots == NULL)
         (void)atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' cannot have snapshots", params->volid);
     else
         copy = storage_copy_new(agent, job->volume.storage, &job->err);

@@ -16,10 +16,12 @@ static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
     out->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
     const struct storage_location location =
         storage_driver_find(storage->type_name)->locate(storage, volume, arena);
-    pb_storage_volume_info_copy_path(out, arena, location.path);
+    pb_storage_volume_info_copy_path(out, arena, info->path[0] != '\0' ? info->path : location.path);
     pb_storage_volume_info_copy_kind(out, arena, location.kind);
     pb_storage_volume_info_copy_snapshots(out, arena, location.snapshots);
     pb_storage_volume_info_set_linkable(out, location.linkable);
+    pb_storage_volume_info_set_grows_outside(out, location.grows_outside);
+    pb_storage_volume_info_set_freezes(out, location.freezes);
     pb_storage_volume_info_set_is_base(out, volume->base);
     out->content =
         atl_arena_strdup(arena, storage_content_to_text(storage_volume_shown_as(volume, container)));
@@ -52,11 +54,22 @@ struct path_op {
 static void inspect_volume(struct storage_job *job)
 {
     const struct path_op *op = job->extra;
+    const Atoll__Storage__V1__PathRequest *params = (const void *)job->input;
+    struct storage_preparation preparation = {.snapshot = params->snapshot,
+                                              .holder_pid = params->holder_pid,
+                                              .for_qemu = params->for_qemu,
+                                              .arena = &job->arena};
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK && op->prepares && job->driver->prepare != NULL)
-        job->code = job->driver->prepare(job->storage, &job->volume, &job->err);
+        job->code = job->driver->prepare(job->storage, &job->volume, &preparation, &job->err);
     if (job->code == ATL_OK)
         storage_job_describe(job, &job->volume, op->container);
+    if (job->code != ATL_OK)
+        return;
+    Atoll__Storage__V1__VolumeInfo *info = (void *)job->output;
+    info->network = preparation.network;
+    if (preparation.path != NULL)
+        pb_storage_volume_info_set_path(info, preparation.path);
 }
 
 static void find_volume(struct atl_request *request, const ProtobufCMessage *input, void *user, bool prepares)

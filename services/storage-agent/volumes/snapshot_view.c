@@ -24,22 +24,40 @@ static bool read_image(void *user, uint64_t offset, uint8_t *ret_bytes, size_t s
     return got == (ssize_t)size;
 }
 
-enum atl_code storage_snapshot_view_open(int image_fd, const char *name, int *ret_fd, struct atl_error *err)
+/* The overlay stays empty if the snapshot needs none. */
+static enum atl_code read_overlay(int image_fd, const char *name, struct atl_arena *arena,
+                                  struct storage_overlay *overlay, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct reader reader = {.fd = image_fd};
-    struct storage_overlay overlay;
     struct stat st;
-    *ret_fd = -1;
     if (fstat(image_fd, &st) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the image: %s", strerror(errno));
     const struct storage_image_file file = {
         .length = (uint64_t)st.st_size, .read = read_image, .user = &reader};
-    const bool is_needed = storage_snapshot_overlay(&file, name, &arena, &overlay);
-    if (reader.error != 0)
+    if (!storage_snapshot_overlay(&file, name, arena, overlay) && reader.error != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the image: %s", strerror(reader.error));
-    if (!is_needed)
-        return ATL_OK;
+    return ATL_OK;
+}
+
+enum atl_code storage_snapshot_view_measure(int image_fd, const char *name, uint64_t *size_bytes,
+                                            struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_overlay overlay = {0};
+    const enum atl_code code = read_overlay(image_fd, name, &arena, &overlay, err);
+    if (overlay.bytes != NULL)
+        *size_bytes = overlay.disk_bytes;
+    return code;
+}
+
+enum atl_code storage_snapshot_view_open(int image_fd, const char *name, int *ret_fd, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_overlay overlay = {0};
+    *ret_fd = -1;
+    const enum atl_code code = read_overlay(image_fd, name, &arena, &overlay, err);
+    if (overlay.bytes == NULL)
+        return code;
     ATL_CLOSE_AT_EXIT int fd = memfd_create("snapshot-view", MFD_CLOEXEC);
     if (fd < 0 || ftruncate(fd, (off_t)overlay.length) != 0 ||
         pwrite(fd, overlay.bytes, overlay.size, 0) != (ssize_t)overlay.size)

@@ -17,6 +17,7 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
                                   struct atl_error *err)
 {
     storage_driver_set_node(atl_task_node(task));
+    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     enum atl_code code =
         storage_config_read(storage_cfg, strlen(storage_cfg), arena, &ret_target->config, err);
     if (code == ATL_OK)

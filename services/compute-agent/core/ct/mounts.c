@@ -5,6 +5,7 @@
 #include "core/ct/helper_spec.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
+#include "pure/volid.h"
 
 static enum atl_code map_ids(struct compute_ct_build *build, struct compute_ct_mount *mount,
                              const char *idmap)
@@ -89,9 +90,7 @@ static const char *bind_flags(const char *options, struct atl_arena *arena)
 static enum atl_code check_once(struct compute_ct_build *build, const char *field,
                                 const Atoll__Lxc__V1__Mp *mp)
 {
-    const char *suffix = strrchr(mp->volume, '.');
-    if (compute_ct_volume_kind(mp->volume) != COMPUTE_CT_VOLUME_EXISTING || suffix == NULL ||
-        strcmp(suffix, ".raw") != 0)
+    if (compute_ct_volume_kind(mp->volume) != COMPUTE_CT_VOLUME_EXISTING || atl_volid_is_folder(mp->volume))
         return ATL_OK;
     for (size_t i = 0; i < build->plan.mount_count; i++) {
         const struct compute_ct_mount *other = &build->plan.mounts[i];

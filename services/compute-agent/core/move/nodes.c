@@ -7,16 +7,7 @@
 
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-
-static bool is_shared_type(const char *type)
-{
-    static const char *const shared[] = {"cephfs", "cifs", "glusterfs", "iscsi", "iscsidirect",
-                                         "nfs",    "pbs",  "rbd",       "zfs"};
-    for (size_t i = 0; i < ATL_COUNT(shared); i++)
-        if (strcmp(type, shared[i]) == 0)
-            return true;
-    return false;
-}
+#include "pure/storage_map.h"
 
 const struct compute_move_storage_config *compute_move_storage_configs(const char *text,
                                                                        struct atl_arena *arena,
@@ -39,7 +30,8 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
         storages[used++] = (struct compute_move_storage_config){
             .storage = entry->storage,
             .nodes = config != NULL ? config->nodes : NULL,
-            .shared = is_shared_type(entry->type) || (config != NULL && config->has_shared && config->shared),
+            .shared = atl_storage_type_is_shared(entry->type) ||
+                      (config != NULL && config->has_shared && config->shared),
             .disabled = config != NULL && config->has_disable && config->disable};
     }
     *ret_count = used;

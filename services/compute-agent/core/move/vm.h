@@ -33,6 +33,7 @@ struct compute_move_volume {
     uint64_t declared_size; /* bytes according to the configuration; 0: unknown */
     /* reported by the source's storage-agent */
     bool shared;
+    bool has_native_snapshots; /* its snapshots are not in files, so they stay on the storage */
     const char *path;
     const char *format; /* "raw", "qcow2" */
     uint64_t size_bytes;

@@ -140,9 +140,10 @@ static void check_volumes(const struct compute_move_input *input, struct atl_err
                 storage != NULL && storage->reason != NULL ? storage->reason : "no status available");
             continue;
         }
-        if ((volume->move == COMPUTE_MOVE_COPY || volume->move == COMPUTE_MOVE_MIRROR) &&
-            !supports_format(storage, volume->format))
-            atl_errors_add(errors, volume->name, "storage '%s' does not support format '%s'",
+        if (volume->move == COMPUTE_MOVE_COPY && !supports_format(storage, volume->format))
+            atl_errors_add(errors, volume->name,
+                           "storage '%s' does not support format '%s'; only a running VM can change its "
+                           "format on the way",
                            volume->to_storage, volume->format);
         if (volume->move != COMPUTE_MOVE_NONE)
             check_space(input, storage, i, errors);
@@ -162,7 +163,8 @@ static bool moves_with_snapshots(const struct compute_move_input *input, const c
 {
     for (size_t i = 0; i < input->volume_count; i++)
         if (strcmp(input->volumes[i].volid, volid) == 0)
-            return true;
+            return !input->volumes[i].has_native_snapshots || input->volumes[i].move != COMPUTE_MOVE_COPY ||
+                   input->volumes[i].is_memory;
     return is_shared_storage(input, volid) || strstr(volid, "-cloudinit") != NULL;
 }
 

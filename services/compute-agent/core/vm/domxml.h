@@ -5,6 +5,7 @@
 #ifndef COMPUTE_CORE_VM_DOMXML_H
 #define COMPUTE_CORE_VM_DOMXML_H
 
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/vm/drive.h"
 #include "core/vm/xml.h"
 
@@ -16,6 +17,10 @@ struct compute_volume {
     bool block;         /* a block device, not a file */
     bool shared;        /* shared with other nodes: libvirt must not change its owner */
     bool no_direct;     /* the file system lacks O_DIRECT: cache=none becomes writeback */
+    const Atoll__Storage__V1__NetworkSource *network; /* QEMU uses this instead of the path; may be NULL */
+    const char *secret_usage;                         /* names the key of `network` */
+    uint64_t size_bytes;                              /* 0: unknown */
+    uint64_t slice_bytes;                             /* the guest gets only so much of it; 0: all */
 };
 
 struct compute_bridge {

@@ -1,4 +1,5 @@
 /* Disks, drives and their controllers in a domain. */
+#include "core/vm/disk_source.h"
 #include "core/vm/domxml.h"
 
 #include <stdio.h>
@@ -296,15 +297,8 @@ static void disk_source(const Atoll__Qemu__V1__Drive *drive, const struct comput
 {
     if (volume->path == NULL || (drive->file != NULL && strcmp(drive->file, "none") == 0))
         return; /* a drive without a medium */
-    compute_xml_begin(xml, "source");
-    compute_xml_attr(xml, volume->block ? "dev" : "file", volume->path);
-    /*
-     * Otherwise libvirt resets the image's owner when the source domain of a migration ends, and the migrated
-     * guest loses access (decision 0011).
-     */
-    if (volume->shared && !compute_drive_is_cdrom(drive) && !compute_drive_is_content(drive))
-        compute_xml_empty(xml, "seclabel", "model", "dac", "relabel", "no", NULL);
-    compute_xml_end(xml);
+    compute_disk_source_write(
+        volume, volume->shared && !compute_drive_is_cdrom(drive) && !compute_drive_is_content(drive), xml);
 }
 
 static void disk_backing(const struct compute_guest *guest, const char *name, struct compute_xml *xml)
@@ -352,7 +346,7 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
     compute_disk_target(guest->config, item->bus, item->index, target);
     (void)snprintf(alias, sizeof alias, "ua-%s", item->name);
     compute_xml_begin(xml, "disk");
-    compute_xml_attr(xml, "type", volume->block ? "block" : "file");
+    compute_xml_attr(xml, "type", compute_disk_source_type(volume));
     const char *device = drive->scsiblock && volume->block ? "lun" : "disk";
     compute_xml_attr(xml, "device", cdrom ? "cdrom" : device);
     if (!cdrom && drive->has_snapshot && drive->snapshot)

@@ -131,7 +131,7 @@ static const struct rights table[] = {
     {"storage-agent",
      {"", "priv/storage/", "priv/ceph/"},
      {"priv/"},
-     {"storage.cfg", "images.cfg", "priv/storage/", ".state/storage/", "retired/"}},
+     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", ".state/storage/", "retired/"}},
 };
 
 static bool any_matches(const char *const *patterns, const char *path)

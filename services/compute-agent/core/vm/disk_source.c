@@ -1,0 +1,130 @@
+/* See disk_source.h. */
+#include "core/vm/disk_source.h"
+
+#include <string.h>
+
+#include "core/vm/disks.h"
+
+const char *compute_disk_source_type(const struct compute_volume *volume)
+{
+    if (volume->network != NULL)
+        return "network";
+    return volume->block ? "block" : "file";
+}
+
+static void write_network(const struct compute_volume *volume, struct compute_xml *xml)
+{
+    const Atoll__Storage__V1__NetworkSource *network = volume->network;
+    compute_xml_attr(xml, "protocol", network->protocol);
+    compute_xml_attr(xml, "name", network->name);
+    for (size_t i = 0; i < network->n_hosts; i++)
+        compute_xml_empty(xml, "host", "name", network->hosts[i]->name, "port", network->hosts[i]->port,
+                          NULL);
+    if (network->config != NULL)
+        compute_xml_empty(xml, "config", "file", network->config, NULL);
+    compute_xml_begin(xml, "auth");
+    compute_xml_attr(xml, "username", network->user);
+    compute_xml_empty(xml, "secret", "type", "ceph", "usage", volume->secret_usage, NULL);
+    compute_xml_end(xml);
+}
+
+static void write_slice(uint64_t size_bytes, struct compute_xml *xml)
+{
+    compute_xml_begin(xml, "slices");
+    compute_xml_begin(xml, "slice");
+    compute_xml_attr(xml, "type", "storage");
+    compute_xml_attr_uint(xml, "offset", 0);
+    compute_xml_attr_uint(xml, "size", size_bytes);
+    compute_xml_end(xml);
+    compute_xml_end(xml);
+}
+
+void compute_disk_source_write(const struct compute_volume *volume, bool keeps_owner, struct compute_xml *xml)
+{
+    compute_xml_begin(xml, "source");
+    if (volume->network != NULL)
+        write_network(volume, xml);
+    else
+        compute_xml_attr(xml, volume->block ? "dev" : "file", volume->path);
+    if (volume->slice_bytes != 0)
+        write_slice(volume->slice_bytes, xml);
+    /*
+     * Otherwise libvirt resets the image's owner when the source domain of a migration ends, and the migrated
+     * guest loses access (decision 0011).
+     */
+    if (keeps_owner && volume->network == NULL)
+        compute_xml_empty(xml, "seclabel", "model", "dac", "relabel", "no", NULL);
+    compute_xml_end(xml);
+}
+
+char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "atoll-%.*s", (int)strcspn(volid, ":"), volid);
+}
+
+static bool contains(const char *from, const char *to, const char *text)
+{
+    return memmem(from, (size_t)(to - from), text, strlen(text)) != NULL;
+}
+
+/* Two storages can have images of one name. The secret tells them apart. */
+bool compute_domain_names_volume(const char *xml, const char *volid, const char *path)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *usage = atl_arena_format(&arena, "usage='%s'", compute_disk_secret_usage(volid, &arena));
+    const char *slash = strrchr(volid, '/');
+    const char *name =
+        atl_arena_format(&arena, "/%s'", slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1);
+    for (const char *disk = strstr(xml, "<disk type='network'"); disk != NULL;
+         disk = strstr(disk + 1, "<disk type='network'")) {
+        const char *end = strstr(disk, "</source>");
+        if (end != NULL && contains(disk, end, usage) && contains(disk, end, name))
+            return true;
+    }
+    return compute_domain_names_path(xml, path);
+}
+
+/* --- for migrations --- */
+
+/* Replaces the value of the first attribute `type` after `at`. Returns the rest of the text. */
+static const char *copy_with_type(const char *from, const char *at, const char *type, struct atl_buf *out)
+{
+    const char *value = strstr(at, " type='") + strlen(" type='");
+    atl_buf_add(out, from, (size_t)(value - from));
+    atl_buf_text(out, type);
+    return strchr(value, '\'');
+}
+
+static const char *find_disk(const char *xml, const char *alias)
+{
+    const char *found = NULL;
+    for (const char *disk = strstr(xml, "<disk type='"); disk != NULL && disk < alias;
+         disk = strstr(disk + 1, "<disk type='"))
+        found = disk;
+    return found;
+}
+
+const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
+                                      struct atl_arena *arena)
+{
+    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", volume->name));
+    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
+    const char *driver = disk != NULL ? strstr(disk, "<driver name='qemu' type='") : NULL;
+    const char *source = driver != NULL ? strstr(driver, "<source ") : NULL;
+    const char *tag_end = source != NULL && source < alias ? strchr(source, '>') : NULL;
+    const char *closing = tag_end != NULL && tag_end[-1] != '/' ? strstr(tag_end, "</source>") : NULL;
+    if (tag_end == NULL || contains(disk, alias, "</disk>"))
+        return xml;
+    const bool is_file = !volume->block && volume->network == NULL && contains(disk, driver, "type='file'");
+    if (is_file && volume->slice_bytes == 0 &&
+        contains(driver, source, atl_arena_format(arena, " type='%s'", volume->format)))
+        return xml;
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    COMPUTE_XML_AT_EXIT struct compute_xml element = {0};
+    const char *rest = copy_with_type(xml, disk, compute_disk_source_type(volume), &out);
+    rest = copy_with_type(rest, driver, volume->format, &out);
+    compute_disk_source_write(volume, volume->shared, &element);
+    atl_buf_add(&out, rest, (size_t)(source - rest));
+    return atl_arena_format(arena, "%s%s%s", out.data, element.out.data,
+                            closing != NULL ? closing + strlen("</source>") : tag_end + 1);
+}

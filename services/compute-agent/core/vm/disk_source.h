@@ -1,0 +1,26 @@
+/* Tells libvirt where the data of a disk is. Starts, hotplug, mirrors and migrations all use this. Pure. */
+#ifndef COMPUTE_CORE_VM_DISK_SOURCE_H
+#define COMPUTE_CORE_VM_DISK_SOURCE_H
+
+#include "core/vm/domxml.h"
+
+/* The attribute `type` of the element `disk`. */
+const char *compute_disk_source_type(const struct compute_volume *volume);
+/* Writes the element `source`. keeps_owner: libvirt must not change the owner of the file. */
+void compute_disk_source_write(const struct compute_volume *volume, bool keeps_owner,
+                               struct compute_xml *xml);
+
+/* The name under which libvirt has the key of the volume's storage. */
+char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
+
+/* Does a disk of the domain have this volume, as a file, a device or a network source? */
+bool compute_domain_names_volume(const char *xml, const char *volid, const char *path);
+
+/*
+ * Gives the disk with the volume's drive name that volume as its source. Leaves a file of the same format to
+ * the replacement of its path. Returns the new XML.
+ */
+const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
+                                      struct atl_arena *arena);
+
+#endif

@@ -1,0 +1,342 @@
+/*
+ * The device driver: new volumes. A volume that needs data is a draft until its commit. The locked file
+ * STATE/storage-agent/drafts/STORAGE:NAME claims a name on this node. Without a lock, it marks a draft that
+ * was left.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "drivers/device.h"
+#include "transfer/zeros.h"
+
+enum { HEAD_BYTES = 1 << 20 }; /* a guest must not find the partitions or signatures of an earlier one */
+
+static const char *claims_folder(struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s/storage-agent/drafts", storage_driver_state_dir());
+}
+
+static const char *claim_path(const struct storage_volume *volume, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s/%.50s:%s", claims_folder(arena), volume->storage, volume->file);
+}
+
+static void drop_claim(const struct storage_volume *volume, int *claim)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)unlink(claim_path(volume, &arena)); /* the next sweep removes one that stays */
+    storage_close_fd(claim);
+}
+
+/* --- names --- */
+
+/* Creates the volume under its planned name. Errors: ATL_E_EXISTS lets the caller try the next name. */
+typedef enum atl_code make_fn(const struct storage_definition *storage, const struct storage_plan *plan,
+                              void *user, struct atl_error *err);
+
+static const char *without_draft(const char *name)
+{
+    return strncmp(name, DEVICE_DRAFT, strlen(DEVICE_DRAFT)) == 0 ? name + strlen(DEVICE_DRAFT) : name;
+}
+
+static enum atl_code read_names(const struct storage_definition *storage, const struct storage_plan *plan,
+                                struct storage_disks *disks, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_worker_call call = {.verb = "list", .vmid = plan->volume.vmid, .arena = &arena};
+    const enum atl_code code = storage_worker_call(storage, &call, err);
+    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+        const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
+        storage_disks_mark_used(disks, plan->volume.vmid, without_draft(name));
+        if (!plan->next_free && strcmp(name, plan->volume.file) == 0)
+            return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, name);
+    }
+    return code;
+}
+
+enum atl_code device_find_name(const struct storage_definition *storage, struct storage_plan *plan,
+                               struct atl_error *err)
+{
+    struct storage_disks disks = {0};
+    uint32_t disk = 0;
+    enum atl_code code = read_names(storage, plan, &disks, err);
+    if (code == ATL_OK)
+        code = storage_disks_next(&disks, 0, &disk, err);
+    if (code == ATL_OK)
+        storage_plan_name(plan, disk);
+    return code;
+}
+
+static enum atl_code claim_and_make(const struct storage_definition *storage, const struct storage_plan *plan,
+                                    make_fn *make, void *user, int *ret_claim, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
+    *ret_claim = storage_lock_record(claim_path(&plan->volume, &arena), false);
+    if (*ret_claim < 0)
+        return atl_fail(err, errno == EWOULDBLOCK ? ATL_E_EXISTS : ATL_E_IO, NULL,
+                        "cannot reserve '%s:%s': %s", storage->id, plan->volume.file,
+                        errno == EWOULDBLOCK ? "it already exists" : strerror(errno));
+    struct stat st;
+    const bool was_left = fstat(*ret_claim, &st) == 0 && st.st_size > 0;
+    const enum atl_code code = make(storage, plan, user, err);
+    if (code == ATL_E_EXISTS && !was_left)
+        drop_claim(&plan->volume, ret_claim);
+    else if (code != ATL_OK) /* the sweep removes what the failure has left */
+        storage_close_fd(ret_claim);
+    return code;
+}
+
+/* Names the plan's volume and makes it. On success the caller has the claim. */
+static enum atl_code make_named(const struct storage_definition *storage, struct storage_plan *plan,
+                                make_fn *make, void *user, int *ret_claim, struct atl_error *err)
+{
+    struct storage_disks disks = {0};
+    struct atl_error cause = {0};
+    enum atl_code code = read_names(storage, plan, &disks, err);
+    if (code != ATL_OK)
+        return code;
+    if (!plan->next_free)
+        return claim_and_make(storage, plan, make, user, ret_claim, err);
+    for (uint32_t disk = 0; storage_disks_next(&disks, disk, &disk, err) == ATL_OK; disk++) {
+        storage_plan_name(plan, disk);
+        code = claim_and_make(storage, plan, make, user, ret_claim, &cause);
+        if (code != ATL_E_EXISTS)
+            return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    }
+    return ATL_E_LIMIT;
+}
+
+/* --- drafts --- */
+
+static enum atl_code create_as(const struct storage_definition *storage, const struct storage_plan *plan,
+                               const char *name, struct atl_error *err)
+{
+    struct storage_worker_call call = {
+        .verb = "create", .volume = name, .size_bytes = plan->size_bytes, .vmid = plan->volume.vmid};
+    return storage_worker_call(storage, &call, err);
+}
+
+/* Another caller may have committed this name since the listing. */
+static enum atl_code make_draft(const struct storage_definition *storage, const struct storage_plan *plan,
+                                void *user, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_slot *slot = user;
+    if (device_describe(storage, plan->volume.file, &arena, &found, NULL) == ATL_OK)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id,
+                        plan->volume.file);
+    if (snprintf(slot->temporary, sizeof slot->temporary, DEVICE_DRAFT "%s", plan->volume.file) >=
+        (int)sizeof slot->temporary)
+        return atl_fail(err, ATL_E_INVALID, "filename", "the name is too long for storage '%s'", storage->id);
+    if (!atl_write_all(slot->claim, "draft\n", 6) || fsync(slot->claim) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot record a new volume: %s", strerror(errno));
+    return create_as(storage, plan, slot->temporary, err);
+}
+
+/* The storage rounds the size up. The writer of the data knows nothing of that end. */
+static enum atl_code open_draft(const struct storage_definition *storage, struct storage_slot *slot,
+                                uint64_t size_bytes, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_worker_call call = {.verb = "activate", .volume = slot->temporary, .arena = &arena};
+    enum atl_code code = storage_worker_call(storage, &call, err);
+    if (code != ATL_OK)
+        return code;
+    const char *path = call.reply->path != NULL ? call.reply->path : "";
+    slot->fd = open(path, O_RDWR | O_CLOEXEC);
+    const off_t end = slot->fd >= 0 ? lseek(slot->fd, 0, SEEK_END) : -1;
+    if (end < 0 || lseek(slot->fd, 0, SEEK_SET) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
+    slot->device_bytes = (uint64_t)end;
+    if (slot->device_bytes < size_bytes)
+        return atl_fail(err, ATL_E_IO, NULL, "storage '%s' has created a volume that is too small",
+                        storage->id);
+    if (slot->is_zeroed)
+        return ATL_OK;
+    code = storage_write_zeros(slot->fd, 0, slot->device_bytes < HEAD_BYTES ? slot->device_bytes : HEAD_BYTES,
+                               NULL, err);
+    return code == ATL_OK ? storage_write_zeros(slot->fd, size_bytes, slot->device_bytes, NULL, err) : code;
+}
+
+enum atl_code device_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
+                             struct storage_slot *ret_slot, struct atl_error *err)
+{
+    struct storage_usage usage = {0};
+    struct storage_plan named = *plan;
+    struct storage_slot slot = {.fd = -1, .may_be_dirty = plan->may_be_dirty};
+    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
+    if (code == ATL_OK)
+        code = make_named(storage, &named, make_draft, &slot, &slot.claim, err);
+    if (code != ATL_OK)
+        return code;
+    slot.volume = named.volume;
+    slot.reserved = true;
+    slot.is_zeroed = usage.is_zeroed;
+    code = open_draft(storage, &slot, plan->size_bytes, err);
+    if (code == ATL_OK)
+        *ret_slot = slot;
+    else
+        device_discard(storage, &slot);
+    return code;
+}
+
+static enum atl_code close_draft(const struct storage_definition *storage, struct storage_slot *slot,
+                                 struct atl_error *err)
+{
+    storage_close_fd(&slot->fd);
+    return storage_worker_call(
+        storage, &(struct storage_worker_call){.verb = "deactivate", .volume = slot->temporary}, err);
+}
+
+enum atl_code device_fit(const struct storage_definition *storage, struct storage_slot *slot,
+                         uint64_t size_bytes, struct atl_error *err)
+{
+    struct storage_worker_call call = {
+        .verb = "resize", .volume = slot->temporary, .size_bytes = storage_size_round(size_bytes)};
+    enum atl_code code = close_draft(storage, slot, err);
+    if (code == ATL_OK && size_bytes > slot->device_bytes)
+        code = storage_worker_call(storage, &call, err);
+    return code == ATL_OK ? open_draft(storage, slot, size_bytes, err) : code;
+}
+
+enum atl_code device_fill(const struct storage_definition *storage, const struct storage_slot *slot,
+                          uint64_t size_bytes, const struct storage_fs_options *fs,
+                          const struct storage_folder_copy *control, struct atl_error *err)
+{
+    (void)storage;
+    if (fs != NULL && fs->filesystem != NULL)
+        return storage_make_file_system(slot->fd, fs, slot->is_zeroed, control, err);
+    return slot->is_zeroed || slot->may_be_dirty ? ATL_OK
+                                                 : storage_write_zeros(slot->fd, 0, size_bytes, control, err);
+}
+
+enum atl_code device_commit(const struct storage_definition *storage, struct storage_slot *slot,
+                            struct atl_error *err)
+{
+    struct storage_worker_call call = {.verb = "rename", .volume = slot->temporary, .to = slot->volume.file};
+    if (fsync(slot->fd) != 0)
+        return storage_folder_copy_fail(err, slot->volume.name);
+    enum atl_code code = close_draft(storage, slot, err);
+    if (code == ATL_OK)
+        code = storage_worker_call(storage, &call, err);
+    if (code != ATL_OK)
+        return code;
+    slot->reserved = false;
+    drop_claim(&slot->volume, &slot->claim);
+    return ATL_OK;
+}
+
+static bool remove_draft(const struct storage_definition *storage, const char *name)
+{
+    const enum atl_code code =
+        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, NULL);
+    return code == ATL_OK || code == ATL_E_ABSENT;
+}
+
+void device_discard(const struct storage_definition *storage, struct storage_slot *slot)
+{
+    storage_close_fd(&slot->fd);
+    if (!slot->reserved)
+        return;
+    slot->reserved = false;
+    if (remove_draft(storage, slot->temporary))
+        drop_claim(&slot->volume, &slot->claim);
+    storage_close_fd(&slot->claim);
+}
+
+void device_sweep(const struct storage_definition *storage)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *prefix = atl_arena_format(&arena, "%.50s:", storage->id);
+    DIR *stream = opendir(claims_folder(&arena));
+    for (const struct dirent *entry = NULL; stream != NULL && (entry = readdir(stream)) != NULL;) {
+        if (strncmp(entry->d_name, prefix, strlen(prefix)) != 0)
+            continue;
+        const char *path = atl_arena_format(&arena, "%s/%s", claims_folder(&arena), entry->d_name);
+        ATL_CLOSE_AT_EXIT int claim = storage_lock_record(path, false);
+        if (claim >= 0 && (lseek(claim, 0, SEEK_END) == 0 ||
+                           remove_draft(storage, atl_arena_format(&arena, DEVICE_DRAFT "%s",
+                                                                  entry->d_name + strlen(prefix)))))
+            (void)unlink(path);
+    }
+    if (stream != NULL)
+        (void)closedir(stream);
+    storage_holders_collect(storage);
+}
+
+/* --- whole volumes --- */
+
+static enum atl_code make_empty(const struct storage_definition *storage, const struct storage_plan *plan,
+                                void *user, struct atl_error *err)
+{
+    (void)user;
+    return create_as(storage, plan, plan->volume.file, err);
+}
+
+static enum atl_code make_whole(const struct storage_definition *storage, struct storage_plan *plan,
+                                make_fn *make, void *user, struct atl_error *err)
+{
+    int claim = -1;
+    const enum atl_code code = make_named(storage, plan, make, user, &claim, err);
+    if (code == ATL_OK)
+        drop_claim(&plan->volume, &claim);
+    return code;
+}
+
+enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
+                           const struct storage_fs_options *fs, struct storage_volume *ret_volume,
+                           struct atl_error *err)
+{
+    struct storage_usage usage = {0};
+    struct storage_slot slot = {.fd = -1};
+    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
+    if (code == ATL_OK && usage.is_zeroed && (fs == NULL || fs->filesystem == NULL)) {
+        struct storage_plan named = *plan;
+        code = make_whole(storage, &named, make_empty, NULL, err);
+        *ret_volume = named.volume;
+        return code;
+    }
+    if (code == ATL_OK)
+        code = device_reserve(storage, plan, &slot, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_volume = slot.volume;
+    code = device_fill(storage, &slot, plan->size_bytes, fs, NULL, err);
+    if (code == ATL_OK)
+        code = device_commit(storage, &slot, err);
+    device_discard(storage, &slot);
+    return code;
+}
+
+static enum atl_code make_clone(const struct storage_definition *storage, const struct storage_plan *plan,
+                                void *user, struct atl_error *err)
+{
+    const struct storage_volume *base = user;
+    return storage_worker_call(
+        storage,
+        &(struct storage_worker_call){.verb = "clone", .volume = base->file, .to = plan->volume.file}, err);
+}
+
+enum atl_code device_link(const struct storage_definition *storage, const struct storage_volume *base,
+                          uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_volume origin = *base;
+    struct storage_plan plan = {.volume = origin, .next_free = true};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    plan.volume.vmid = vmid;
+    enum atl_code code = make_whole(storage, &plan, make_clone, &origin, err);
+    if (code == ATL_OK)
+        code = device_describe(storage, plan.volume.file, &arena, &found, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_volume = plan.volume;
+    return found->parent != NULL ? storage_volume_link(base, &plan.volume, ret_volume, err) : ATL_OK;
+}

@@ -1,0 +1,147 @@
+/* Sends requests to storage-worker; see worker.h. */
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "atoll/storage/v1/storage.msg.h"
+#include "atoll/storage/v1/worker.atl.h"
+#include "io/wait.h"
+#include "pure/worker_error.h"
+#include "worker/worker.h"
+
+enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
+#define RESTART_TIMEOUT (3 * ATL_SECOND)
+
+Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
+                                                          const char *verb, struct atl_arena *arena)
+{
+    Atoll__Storage__V1__WorkerRequest *request = pb_storage_worker_request_new(arena);
+    pb_storage_worker_request_set_version(request, ATL_WORKER_VERSION);
+    pb_storage_worker_request_set_verb(request, verb);
+    pb_storage_worker_request_set_storage(request, storage->id);
+    pb_storage_worker_request_set_type(request, storage->type_name);
+    pb_storage_worker_request_set_credential(request, storage->secrets.credential);
+    request->settings = atl_arena_copy(arena, storage_settings(storage), sizeof *request->settings);
+    pb_storage_config_set_path(request->settings, storage->path);
+    return request;
+}
+
+char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_json_encode(&atl_msg_storage_v1_WorkerRequest, &request->base, &text, NULL);
+    return atl_arena_format(arena, "%s\n", text.data);
+}
+
+/* Waits for a worker that restarts. Returns -1 after a failure. */
+static int connect_worker(void)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/storage-worker/worker.sock", storage_driver_run_dir());
+    struct atl_wait wait = atl_wait_begin(RESTART_TIMEOUT, 50 * ATL_MS);
+    (void)atl_copy(address.sun_path, sizeof address.sun_path, path); /* the worker refuses a longer path */
+    do {
+        ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
+            return ATL_STEAL_FD(fd);
+    } while (atl_wait_pause(&wait));
+    return -1;
+}
+
+/* Reads until the buffer has a whole line, and returns its length with the line end. */
+static enum atl_code read_line(int fd, struct atl_buf *buffer, size_t *ret_length, struct atl_error *err)
+{
+    for (size_t searched = 0;;) {
+        const char *end = buffer->length > searched
+                              ? memchr(buffer->data + searched, '\n', buffer->length - searched)
+                              : NULL;
+        if (end != NULL) {
+            *ret_length = (size_t)(end + 1 - buffer->data);
+            return ATL_OK;
+        }
+        searched = buffer->length;
+        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, SILENCE_MS) == 0)
+            return atl_fail(err, ATL_E_DEADLINE, NULL, "it has not answered for %d s", SILENCE_MS / 1000);
+        const ssize_t got = read(fd, atl_buf_reserve(buffer, READ_BYTES), READ_BYTES);
+        if (got < 0 && (errno == EINTR || errno == EAGAIN))
+            continue;
+        if (got <= 0 || buffer->length > REPLY_MAX_BYTES)
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker gave no reply; see its log");
+        buffer->length += (size_t)got;
+    }
+}
+
+static enum atl_code read_reply(int fd, atomic_uint *progress, struct atl_arena *arena,
+                                Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
+{
+    static const char progress_key[] = "{\"progress\":";
+    ATL_BUF_AT_EXIT struct atl_buf buffer = {0};
+    for (;;) {
+        size_t length = 0;
+        const enum atl_code code = read_line(fd, &buffer, &length, err);
+        if (code != ATL_OK)
+            return code;
+        ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+        const bool is_progress =
+            length > sizeof progress_key && memcmp(buffer.data, progress_key, sizeof progress_key - 1) == 0;
+        ProtobufCMessage *message = NULL;
+        if (atl_json_decode(&atl_msg_storage_v1_WorkerReply, buffer.data, length,
+                            is_progress ? &scratch : arena, &message, err) != ATL_OK)
+            return ATL_E_IO;
+        Atoll__Storage__V1__WorkerReply *reply = (void *)message;
+        if (!is_progress) {
+            *ret_reply = reply;
+            return ATL_OK;
+        }
+        if (progress != NULL && reply->progress >= 0 && reply->progress <= 1)
+            atomic_store(progress, (unsigned int)(reply->progress * 10000));
+        buffer.length -= length;
+        memmove(buffer.data, buffer.data + length, buffer.length);
+    }
+}
+
+enum atl_code storage_worker_send(const char *line, atomic_uint *progress, struct atl_arena *arena,
+                                  Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = connect_worker();
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    if (fd < 0 || send(fd, line, strlen(line), MSG_NOSIGNAL) != (ssize_t)strlen(line) ||
+        shutdown(fd, SHUT_WR) != 0)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker is not available");
+    const enum atl_code code = read_reply(fd, progress, arena, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    if (reply->error != NULL)
+        return atl_fail(err, atl_worker_error_from_text(reply->error), NULL, "%s",
+                        reply->message != NULL ? reply->message : reply->error);
+    *ret_reply = reply;
+    return ATL_OK;
+}
+
+enum atl_code storage_worker_call(const struct storage_definition *storage, struct storage_worker_call *call,
+                                  struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena own = {0};
+    struct atl_error cause = {0};
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    enum atl_code code = storage_health_read(storage, STORAGE_LAST, NULL, err);
+    if (code != ATL_OK)
+        return code;
+    Atoll__Storage__V1__WorkerRequest *request = storage_worker_request(storage, call->verb, &own);
+    pb_storage_worker_request_set_volume(request, call->volume);
+    pb_storage_worker_request_set_snapshot(request, call->snapshot);
+    pb_storage_worker_request_set_to(request, call->to);
+    request->size_bytes = call->size_bytes;
+    request->vmid = call->vmid;
+    request->has_size_bytes = call->size_bytes != 0;
+    request->has_vmid = call->vmid != 0;
+    request->read_only = request->has_read_only = call->read_only;
+    request->for_qemu = request->has_for_qemu = call->for_qemu;
+    code = storage_worker_send(storage_worker_encode(request, &own), call->progress,
+                               call->arena != NULL ? call->arena : &own, &reply, &cause);
+    call->reply = call->arena != NULL ? reply : NULL;
+    return code == ATL_OK ? code : atl_fail(err, code, NULL, "storage '%s': %s", storage->id, cause.text);
+}

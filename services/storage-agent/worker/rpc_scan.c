@@ -1,0 +1,165 @@
+/* /nodes/{node}/scan: asks storage-worker what a server or this node offers. */
+#include "atoll/storage/v1/scan.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
+#include "atoll/storage/v1/worker.atl.h"
+#include "storage.h"
+#include "worker/worker.h"
+
+struct scan_op {
+    const char *type;
+    Atoll__Storage__V1__Config settings;
+    const char *password;
+    void (*answer)(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings, size_t count);
+};
+
+static void run_scan(struct storage_job *job)
+{
+    struct scan_op *op = job->extra;
+    Atoll__Storage__V1__Entry entry = pb_storage_entry();
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    entry.config = &op->settings;
+    const struct storage_definition storage = {.id = "scan",
+                                               .type_name = op->type,
+                                               .entry = &entry,
+                                               .secrets.credential =
+                                                   op->password != NULL ? op->password : ""};
+    const char *line =
+        storage_worker_encode(storage_worker_request(&storage, "scan", &job->arena), &job->arena);
+    job->code = storage_worker_send(line, NULL, &job->arena, &reply, &job->err);
+    if (job->code == ATL_OK)
+        op->answer(job, reply->findings, reply->n_findings);
+}
+
+static void start_scan(void *agent, struct atl_request *request, const ProtobufCMessage *input,
+                       const struct scan_op *op)
+{
+    struct storage_job *job = storage_job_new(agent, request, input, NULL);
+    if (job == NULL)
+        return;
+    job->extra = atl_arena_copy(&job->arena, op, sizeof *op);
+    job->pool = job->agent->fetch_pool;
+    storage_job_submit(job, run_scan);
+}
+
+static void answer_nfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                       size_t count)
+{
+    Atoll__Storage__V1__NfsExports *reply = pb_storage_nfs_exports_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__NfsExport *row = pb_storage_nfs_export_new(&job->arena);
+        row->path = findings[i]->name;
+        pb_storage_nfs_export_set_options(row, findings[i]->detail != NULL ? findings[i]->detail : "");
+        pb_storage_nfs_exports_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_nfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct scan_op op = {.type = "nfs", .settings = pb_storage_config(), .answer = answer_nfs};
+    op.settings.server = ((const Atoll__Storage__V1__ScanServerRequest *)input)->server;
+    start_scan(user, request, input, &op);
+}
+
+static void answer_cifs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                        size_t count)
+{
+    Atoll__Storage__V1__CifsShares *reply = pb_storage_cifs_shares_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__CifsShare *row = pb_storage_cifs_share_new(&job->arena);
+        row->share = findings[i]->name;
+        pb_storage_cifs_share_set_description(row, findings[i]->detail != NULL ? findings[i]->detail : "");
+        pb_storage_cifs_shares_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_cifs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__ScanCifsRequest *in = (const void *)input;
+    struct scan_op op = {
+        .type = "cifs", .settings = pb_storage_config(), .password = in->password, .answer = answer_cifs};
+    op.settings.server = in->server;
+    op.settings.username = in->username;
+    op.settings.domain = in->domain;
+    start_scan(user, request, input, &op);
+}
+
+static void answer_glusterfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                             size_t count)
+{
+    Atoll__Storage__V1__GlusterVolumes *reply = pb_storage_gluster_volumes_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__GlusterVolume *row = pb_storage_gluster_volume_new(&job->arena);
+        row->volname = findings[i]->name;
+        pb_storage_gluster_volumes_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_glusterfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct scan_op op = {.type = "glusterfs", .settings = pb_storage_config(), .answer = answer_glusterfs};
+    op.settings.server = ((const Atoll__Storage__V1__ScanServerRequest *)input)->server;
+    start_scan(user, request, input, &op);
+}
+
+static void answer_lvm(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                       size_t count)
+{
+    Atoll__Storage__V1__VolumeGroups *reply = pb_storage_volume_groups_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__VolumeGroup *row = pb_storage_volume_group_new(&job->arena);
+        row->vg = findings[i]->name;
+        pb_storage_volume_groups_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_lvm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    start_scan(user, request, input,
+               &(const struct scan_op){.type = "lvm", .settings = pb_storage_config(), .answer = answer_lvm});
+}
+
+static void answer_lvmthin(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                           size_t count)
+{
+    Atoll__Storage__V1__ThinPools *reply = pb_storage_thin_pools_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__ThinPool *row = pb_storage_thin_pool_new(&job->arena);
+        row->lv = findings[i]->name;
+        pb_storage_thin_pools_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_lvmthin(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct scan_op op = {.type = "lvmthin", .settings = pb_storage_config(), .answer = answer_lvmthin};
+    op.settings.vgname = ((const Atoll__Storage__V1__ScanThinRequest *)input)->vg;
+    start_scan(user, request, input, &op);
+}
+
+static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    static const char *const names[] = {"cifs", "glusterfs", "lvm", "lvmthin", "nfs"};
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Storage__V1__ScanMethods reply = pb_storage_scan_methods();
+    (void)input;
+    (void)user;
+    for (size_t i = 0, capacity = 0; i < ATL_COUNT(names); i++) {
+        Atoll__Storage__V1__ScanMethod *row = pb_storage_scan_method_new(arena);
+        pb_storage_scan_method_set_method(row, names[i]);
+        pb_storage_scan_methods_add_entry(&reply, arena, &capacity, row);
+    }
+    atl_request_reply(request, &reply.base);
+}
+
+void storage_serve_scans(struct storage_agent *agent)
+{
+    static const struct atl_handler handlers[] = {{"Index", handle_index}, {"Nfs", handle_nfs},
+                                                  {"Cifs", handle_cifs},   {"Glusterfs", handle_glusterfs},
+                                                  {"Lvm", handle_lvm},     {"Lvmthin", handle_lvmthin}};
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Scan, handlers, ATL_COUNT(handlers), agent);
+}

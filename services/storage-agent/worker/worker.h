@@ -1,0 +1,88 @@
+/* The agent's side of storage-worker: requests, the last status of each storage, and active volumes. */
+#ifndef STORAGE_WORKER_WORKER_H
+#define STORAGE_WORKER_WORKER_H
+
+#include "atoll/storage/v1/worker.msg.h"
+#include "drivers/driver.h"
+
+/* --- client.c --- */
+
+/* Returns a request with the storage's settings, in the arena. */
+Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
+                                                          const char *verb, struct atl_arena *arena);
+/* Returns the request as the line that is sent. */
+char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, struct atl_arena *arena);
+
+/*
+ * Sends the line and blocks for the reply, while the worker reports progress. `progress` may be NULL.
+ * Errors: those of the reply; ATL_E_UNAVAILABLE the worker is down; ATL_E_DEADLINE it is silent.
+ */
+ATL_MUST_CHECK enum atl_code storage_worker_send(const char *line, atomic_uint *progress,
+                                                 struct atl_arena *arena,
+                                                 Atoll__Storage__V1__WorkerReply **ret_reply,
+                                                 struct atl_error *err);
+
+struct storage_worker_call {
+    const char *verb;
+    const char *volume;
+    const char *snapshot;
+    const char *to;
+    uint64_t size_bytes;
+    uint32_t vmid;
+    bool read_only;
+    bool for_qemu;
+    atomic_uint *progress;
+    struct atl_arena *arena;                /* gets the reply; NULL: the caller needs none */
+    Atoll__Storage__V1__WorkerReply *reply; /* set on success */
+};
+/* Fails at once if the storage is not active. Errors: as above, and ATL_E_STATE. */
+ATL_MUST_CHECK enum atl_code storage_worker_call(const struct storage_definition *storage,
+                                                 struct storage_worker_call *call, struct atl_error *err);
+
+/* --- health.c: one thread at a time asks for the status of a storage, and all callers share its answer ---
+ */
+
+enum storage_freshness {
+    STORAGE_LAST,  /* the last answer; waits only for the first one */
+    STORAGE_FRESH, /* an answer of the last second, unless the storage is known to hang */
+};
+/* ret_usage may be NULL. Errors: ATL_E_STATE "storage 'x' is not active: ...". */
+ATL_MUST_CHECK enum atl_code storage_health_read(const struct storage_definition *storage,
+                                                 enum storage_freshness freshness,
+                                                 struct storage_usage *ret_usage, struct atl_error *err);
+/* Never waits. Returns false unless the last answer was good. */
+bool storage_health_peek(const struct storage_definition *storage, struct storage_usage *ret_usage);
+/* The next read waits for a new answer. */
+void storage_health_forget(const char *id);
+
+/* --- holders.c: a volume stays active while it has a holder --- */
+
+struct storage_hold {
+    const char *snapshot; /* may be NULL */
+    uint32_t pid;         /* this process holds it until it exits; 0: the guest holds it */
+    bool for_qemu;
+};
+/* Activates the volume. The reply lives in the arena. */
+ATL_MUST_CHECK enum atl_code storage_holders_add(const struct storage_definition *storage,
+                                                 const struct storage_volume *volume,
+                                                 const struct storage_hold *hold, struct atl_arena *arena,
+                                                 Atoll__Storage__V1__WorkerReply **ret_reply,
+                                                 struct atl_error *err);
+/* Activates the volume, and opens it for reading. The descriptor is the holder. snapshot may be NULL. */
+ATL_MUST_CHECK enum atl_code storage_holders_open(const struct storage_definition *storage,
+                                                  const struct storage_volume *volume, const char *snapshot,
+                                                  int *ret_fd, struct atl_error *err);
+/* The guest no longer holds the volume. */
+void storage_holders_release(const struct storage_volume *volume);
+/* Deactivates the volume now. Errors: ATL_E_CONFLICT it is open. */
+ATL_MUST_CHECK enum atl_code storage_holders_evict(const struct storage_definition *storage,
+                                                   const struct storage_volume *volume, const char *snapshot,
+                                                   struct atl_error *err);
+/* Deactivates the volumes that have no holder. */
+void storage_holders_collect(const struct storage_definition *storage);
+
+/* Opens and locks a file that its last holder removes. Returns -1 if it fails, or would wait against `waits`.
+ */
+int storage_lock_record(const char *path, bool waits);
+
+#endif

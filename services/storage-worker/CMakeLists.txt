@@ -1,0 +1,8 @@
+pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
+atl_core(storage_worker_core core/request.c core/mounts.c core/keyring.c core/lvs.c core/findings.c LIBS atl_proto)
+target_include_directories(storage_worker_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+atl_service(storage-worker main.c)
+atl_service(storage-driver drivers/main.c drivers/call.c drivers/plugin.c drivers/mount.c drivers/mount_types.c
+  drivers/lvm.c drivers/lvm_thick.c drivers/lvm_thin.c drivers/ceph.c drivers/rbd.c drivers/rbd_list.c drivers/rbd_export.c
+  LIBS storage_worker_core PkgConfig::JSONC)
+add_subdirectory(tests)

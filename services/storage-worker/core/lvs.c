@@ -1,0 +1,101 @@
+/* See lvs.h. */
+#include "core/lvs.h"
+
+#include <string.h>
+
+#include "atoll/storage/v1/worker.msg.h"
+#include "pure/lines.h"
+#include "pure/number.h"
+
+enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
+/* The positions in lv_attr; see lvs(8). */
+enum { TYPE_AT = 0, ACCESS_AT = 1, STATE_AT = 4, ZERO_AT = 7, ATTRIBUTE_BYTES = 8 };
+#define WARNING_SHARE 0.8
+
+static double share_of(const char *percent)
+{
+    double value = 0;
+    return atl_double_from_text(percent, &value) && value >= 0 && value <= 100 ? value / 100 : 0;
+}
+
+static bool read_line(char *line, struct worker_lv *ret_lv)
+{
+    char *cells[COLUMNS];
+    for (size_t i = 0; i < COLUMNS; i++)
+        cells[i] = strsep(&line, "|");
+    uint64_t size_bytes = 0;
+    int64_t ctime = 0;
+    if (cells[TAGS] == NULL || strlen(cells[ATTRIBUTES]) < ATTRIBUTE_BYTES ||
+        !atl_uint_from_text(cells[SIZE], &size_bytes) || size_bytes > INT64_MAX)
+        return false;
+    const char *attributes = cells[ATTRIBUTES];
+    *ret_lv = (struct worker_lv){.name = cells[NAME],
+                                 .pool = attributes[TYPE_AT] == 'V' ? cells[POOL] : "",
+                                 .tags = cells[TAGS],
+                                 .size_bytes = size_bytes,
+                                 .data_share = share_of(cells[DATA]),
+                                 .metadata_share = share_of(cells[METADATA]),
+                                 .ctime = atl_int_from_text(cells[TIME], &ctime) ? ctime : 0,
+                                 .is_plain = strchr("-oCmMrR", attributes[TYPE_AT]) != NULL,
+                                 .is_pool = attributes[TYPE_AT] == 't',
+                                 .is_active = attributes[STATE_AT] == 'a',
+                                 .is_writable = attributes[ACCESS_AT] != 'r',
+                                 .zeroes = attributes[ZERO_AT] == 'z'};
+    return true;
+}
+
+struct worker_lvs worker_lvs_read(char *text, struct atl_arena *arena)
+{
+    struct worker_lvs lvs = {0};
+    size_t capacity = 0;
+    while (text != NULL) {
+        lvs.items = atl_arena_grow(arena, lvs.items, lvs.count, &capacity, sizeof *lvs.items);
+        lvs.count += read_line(atl_text_trim(strsep(&text, "\n")), &lvs.items[lvs.count]);
+    }
+    return lvs;
+}
+
+const struct worker_lv *worker_lvs_find(const struct worker_lvs *lvs, const char *name)
+{
+    for (size_t i = 0; i < lvs->count; i++)
+        if (strcmp(lvs->items[i].name, name) == 0)
+            return &lvs->items[i];
+    return NULL;
+}
+
+/* Snapshots and base volumes cannot grow. */
+static double promised_bytes(const struct worker_lvs *lvs, const struct worker_lv *pool)
+{
+    double sum = 0;
+    for (size_t i = 0; i < lvs->count; i++)
+        if (lvs->items[i].is_writable && strcmp(lvs->items[i].pool, pool->name) == 0)
+            sum += (double)lvs->items[i].size_bytes;
+    return sum;
+}
+
+Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,
+                                                   struct atl_arena *arena)
+{
+    Atoll__Storage__V1__WorkerStatus *status = pb_storage_worker_status_new(arena);
+    const double size = (double)pool->size_bytes;
+    const double promised = promised_bytes(lvs, pool);
+    const uint64_t used_bytes = pool->data_share < 1 ? (uint64_t)(size * pool->data_share) : pool->size_bytes;
+    pb_storage_worker_status_set_total_bytes(status, pool->size_bytes);
+    pb_storage_worker_status_set_used_bytes(status, used_bytes);
+    pb_storage_worker_status_set_avail_bytes(status, pool->size_bytes - used_bytes);
+    pb_storage_worker_status_set_zeroed(status, pool->zeroes);
+    status->warnings = atl_arena_array(arena, char *, 3);
+    if (pool->data_share > WARNING_SHARE)
+        status->warnings[status->n_warnings++] = atl_arena_format(
+            arena, "the thin pool is %.0f %% full; extend it with 'lvextend --size'", pool->data_share * 100);
+    if (pool->metadata_share > WARNING_SHARE)
+        status->warnings[status->n_warnings++] = atl_arena_format(
+            arena,
+            "the metadata of the thin pool is %.0f %% full; extend it with 'lvextend --poolmetadatasize'",
+            pool->metadata_share * 100);
+    if (promised > size && size > 0)
+        status->warnings[status->n_warnings++] = atl_arena_format(
+            arena, "the volumes can grow to %.0f %% of the thin pool; guests pause when it is full",
+            promised / size * 100);
+    return status;
+}

@@ -1,0 +1,39 @@
+/* Reads the report of `lvs` about a volume group, and judges a thin pool. */
+#ifndef WORKER_CORE_LVS_H
+#define WORKER_CORE_LVS_H
+
+#include "atoll/storage/v1/worker.pb-c.h"
+#include "pure/arena.h"
+
+/* The report has these columns, divided by |, with sizes in bytes and times in seconds. */
+#define WORKER_LVS_COLUMNS "lv_name,lv_attr,lv_size,pool_lv,data_percent,metadata_percent,lv_time,lv_tags"
+
+struct worker_lv {
+    char *name;
+    const char *pool; /* "": not a thin volume */
+    const char *tags;
+    uint64_t size_bytes;
+    double data_share, metadata_share; /* 0 while it is inactive */
+    int64_t ctime;
+    bool is_plain; /* neither thin, nor a pool, nor a snapshot */
+    bool is_pool;
+    bool is_active;
+    bool is_writable;
+    bool zeroes; /* a pool zeroes a block before a volume gets it */
+};
+
+struct worker_lvs {
+    struct worker_lv *items;
+    size_t count;
+};
+
+/* Changes the text. Skips a line that it cannot read. */
+struct worker_lvs worker_lvs_read(char *text, struct atl_arena *arena);
+/* Returns NULL if the name is missing. */
+const struct worker_lv *worker_lvs_find(const struct worker_lvs *lvs, const char *name);
+
+/* Returns the usage of a thin pool and its warnings. */
+Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,
+                                                   struct atl_arena *arena);
+
+#endif

@@ -1,0 +1,98 @@
+/* See request.h. */
+#include "core/request.h"
+
+#include <string.h>
+
+#include "atoll/storage/v1/storage.msg.h"
+#include "atoll/storage/v1/worker.atl.h"
+#include "pure/codec.h"
+#include "pure/worker_error.h"
+
+enum { NAME_BYTES_MAX = 200 };
+enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16 };
+
+static const struct verb {
+    const char *name;
+    unsigned int needs;
+} verbs[] = {
+    {"status", 0},
+    {"scan", 0},
+    {"list", 0},
+    {"inspect", VOLUME},
+    {"create", VOLUME | SIZE | CHANGES},
+    {"remove", VOLUME | CHANGES},
+    {"resize", VOLUME | SIZE | CHANGES},
+    {"rename", VOLUME | TO | CHANGES},
+    {"activate", VOLUME | CHANGES},
+    {"deactivate", VOLUME | CHANGES},
+    {"snapshot", VOLUME | SNAPSHOT | CHANGES},
+    {"rollback", VOLUME | SNAPSHOT | CHANGES},
+    {"delete-snapshot", VOLUME | SNAPSHOT | CHANGES},
+    {"protect", VOLUME | CHANGES},
+    {"clone", VOLUME | TO},
+};
+
+static const struct verb *find_verb(const char *name)
+{
+    for (size_t i = 0; name != NULL && i < ATL_COUNT(verbs); i++)
+        if (strcmp(verbs[i].name, name) == 0)
+            return &verbs[i];
+    return NULL;
+}
+
+bool worker_verb_changes(const char *verb)
+{
+    const struct verb *found = find_verb(verb);
+    return found != NULL && (found->needs & CHANGES) != 0;
+}
+
+bool worker_name_ok(const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";
+    const size_t length = strlen(name);
+    return length > 0 && length <= NAME_BYTES_MAX && strspn(name, allowed) == length && name[0] != '.' &&
+           name[0] != '-';
+}
+
+static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *request, unsigned int needs,
+                                 struct atl_error *err)
+{
+    const Atoll__Storage__V1__Config *settings = request->settings;
+    const struct {
+        const char *field, *value;
+        bool is_needed;
+    } names[] = {{"storage", request->storage, true},
+                 {"type", request->type, true},
+                 {"volume", request->volume, (needs & VOLUME) != 0},
+                 {"snapshot", request->snapshot, (needs & SNAPSHOT) != 0},
+                 {"to", request->to, (needs & TO) != 0},
+                 {"plugin", settings->plugin, false},
+                 {"vgname", settings->vgname, false},
+                 {"thinpool", settings->thinpool, false}};
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (names[i].value != NULL ? !worker_name_ok(names[i].value) : names[i].is_needed)
+            return atl_fail(err, ATL_E_INVALID, names[i].field, "%s: give a name of letters, digits and _.+-",
+                            names[i].field);
+    return ATL_OK;
+}
+
+enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
+                                  Atoll__Storage__V1__WorkerRequest **ret_request, struct atl_error *err)
+{
+    ProtobufCMessage *message = NULL;
+    if (atl_json_decode(&atl_msg_storage_v1_WorkerRequest, text, length, arena, &message, err) != ATL_OK)
+        return ATL_E_INVALID;
+    Atoll__Storage__V1__WorkerRequest *request = (void *)message;
+    const struct verb *verb = find_verb(request->verb);
+    if (request->version != ATL_WORKER_VERSION || verb == NULL)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage-worker does not know this verb or version");
+    if ((verb->needs & SIZE) != 0 && (request->size_bytes == 0 || request->size_bytes > INT64_MAX / 2))
+        return atl_fail(err, ATL_E_INVALID, "size_bytes", "the request has no valid size");
+    if (request->settings == NULL)
+        request->settings = pb_storage_config_new(arena);
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    if (atl_validate(&atl_msg_storage_v1_Config, &request->settings->base, errors) != ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
+    *ret_request = request;
+    return check_names(request, verb->needs, err);
+}

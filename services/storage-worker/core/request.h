@@ -1,0 +1,21 @@
+/* Reads and checks a request of storage-agent. Its texts become arguments of programs that run as root. */
+#ifndef WORKER_CORE_REQUEST_H
+#define WORKER_CORE_REQUEST_H
+
+#include "atoll/storage/v1/worker.pb-c.h"
+#include "pure/arena.h"
+#include "pure/error.h"
+
+/* True for 1 to 200 letters, digits and _.+- that do not begin with a dot or a dash. */
+bool worker_name_ok(const char *name);
+
+/* The request has the fields that its verb needs, and `settings`. Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED.
+ */
+ATL_MUST_CHECK enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
+                                                 Atoll__Storage__V1__WorkerRequest **ret_request,
+                                                 struct atl_error *err);
+
+/* True if the verb changes or activates a volume. */
+bool worker_verb_changes(const char *verb);
+
+#endif

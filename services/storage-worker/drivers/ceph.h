@@ -1,0 +1,46 @@
+/* The connection to a Ceph cluster. librados and librbd are loaded at their first use. */
+#ifndef WORKER_DRIVERS_CEPH_H
+#define WORKER_DRIVERS_CEPH_H
+
+#include <rbd/librbd.h>
+
+#include "drivers/driver.h"
+#include "io/lazy.h"
+
+#define WORKER_LIBRADOS "librados.so.2"
+#define WORKER_LIBRBD   "librbd.so.1"
+#define RADOS(function) ATL_LAZY(WORKER_LIBRADOS, rados_##function)
+#define RBD(function)   ATL_LAZY(WORKER_LIBRBD, rbd_##function)
+
+struct worker_ceph {
+    const char *user;     /* without "client." */
+    const char *monitors; /* divided by commas; NULL: those in `conf` */
+    const char *conf;     /* /dev/null for an external cluster */
+    const char *key;      /* NULL: the cluster must accept clients without one */
+    const char *pool;
+    rados_t cluster; /* these two after worker_ceph_connect() */
+    rados_ioctx_t io;
+};
+
+/* Reads the storage's settings. Errors: ATL_E_INVALID. */
+ATL_MUST_CHECK enum atl_code worker_ceph_describe(struct worker_call *call, struct worker_ceph *ret_ceph,
+                                                  struct atl_error *err);
+/* Also opens the storage's pool and namespace. The connection ends with the program. Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
+                                                 struct atl_error *err);
+
+/* Converts a result of librbd about the request's volume. `what` is a verb: "rename". */
+ATL_MUST_CHECK enum atl_code worker_rbd_check(const struct worker_call *call, int result, const char *what,
+                                              struct atl_error *err);
+
+/* rbd_list.c */
+worker_verb_fn worker_rbd_list, worker_rbd_inspect;
+
+/* rbd_export.c: programs other than QEMU read an image as a file, which qemu-storage-daemon serves. */
+worker_verb_fn worker_rbd_activate, worker_rbd_deactivate;
+char *worker_rbd_export_path(const struct worker_call *call, const char *volume, const char *snapshot);
+/* Tells the export of the request's volume, if it has one, that the image has grown. */
+ATL_MUST_CHECK enum atl_code worker_rbd_grow_export(const struct worker_call *call, uint64_t size_bytes,
+                                                    struct atl_error *err);
+
+#endif

@@ -1,0 +1,73 @@
+/*
+ * The drivers of atoll-storage-driver. The program serves one request and exits, so a driver may block.
+ * docs/reference/storage-plugins.md describes the verbs; a built-in driver keeps the same rules as a plugin.
+ */
+#ifndef WORKER_DRIVERS_DRIVER_H
+#define WORKER_DRIVERS_DRIVER_H
+
+#include "atoll/storage/v1/worker.msg.h"
+#include "core/findings.h"
+#include "pure/arena.h"
+#include "pure/error.h"
+
+struct worker_call {
+    Atoll__Storage__V1__WorkerRequest *in;
+    const Atoll__Storage__V1__Config *settings;
+    Atoll__Storage__V1__WorkerReply *out;
+    struct atl_arena *arena;
+    const char *run_dir;    /* RUN/storage-worker */
+    const char *state_dir;  /* STATE/storage-worker */
+    const char *credential; /* NULL: the storage has none */
+    size_t volume_capacity; /* of out->volumes */
+};
+
+typedef enum atl_code worker_verb_fn(struct worker_call *call, struct atl_error *err);
+
+/* A driver is a list of these. A NULL name ends it. */
+struct worker_verb {
+    const char *name;
+    worker_verb_fn *fn;
+};
+
+extern const struct worker_verb worker_nfs[], worker_cifs[], worker_glusterfs[], worker_cephfs[],
+    worker_lvm[], worker_lvmthin[], worker_rbd[];
+
+/* Passes the request to the storage's plugin, which answers it. */
+worker_verb_fn worker_call_plugin;
+
+/* --- call.c --- */
+
+void worker_send(const Atoll__Storage__V1__WorkerReply *reply);
+/* Reports a share from 0 to 1. The agent gives up on a driver that is silent for ten seconds. */
+void worker_progress(double share);
+/* Keeps the agent waiting for at most this time. For a step that has a time limit of its own. */
+void worker_expect(atl_ns time);
+
+struct worker_tool {
+    const char *const *argv;
+    const char *package; /* the Debian package that has the program */
+    atl_ns timeout;
+    const char *const *env; /* may be NULL */
+};
+/* ret_output may be NULL. Errors: ATL_E_IO, with the program's last message. */
+ATL_MUST_CHECK enum atl_code worker_run(struct worker_call *call, const struct worker_tool *tool,
+                                        char **ret_output, struct atl_error *err);
+/* Runs the tool, and adds what it lists to the reply. */
+ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct worker_tool *tool,
+                                         enum worker_listing listing, struct atl_error *err);
+
+/* Returns the path of a file in a folder of RUN that only root can read, and creates that folder. */
+char *worker_private_path(const struct worker_call *call, const char *folder, const char *name);
+/* Writes a secret of the storage to such a file, because the arguments of a program are public. */
+ATL_MUST_CHECK enum atl_code worker_write_secret(const struct worker_call *call, const char *ending,
+                                                 const char *text, const char **ret_path,
+                                                 struct atl_error *err);
+/* Returns the type of the file system that is mounted at the path, or NULL. */
+const char *worker_find_mount(const struct worker_call *call, const char *path);
+
+Atoll__Storage__V1__WorkerVolume *worker_add_volume(struct worker_call *call, const char *name,
+                                                    uint64_t size_bytes);
+/* Fails if a setting that the driver needs is NULL. */
+ATL_MUST_CHECK enum atl_code worker_require(const char *value, const char *setting, struct atl_error *err);
+
+#endif

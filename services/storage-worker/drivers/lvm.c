@@ -1,0 +1,196 @@
+/* See lvm.h. */
+#include "drivers/lvm.h"
+
+#include <string.h>
+
+enum { WORDS_MAX = 24 };
+/* The limit for a change is long, because a killed lvm can leave a device suspended. */
+#define REPORT_TIMEOUT (30 * ATL_SECOND)
+#define CHANGE_TIMEOUT (10 * ATL_MINUTE)
+
+static enum atl_code classify(const char *message)
+{
+    if (strcasestr(message, "insufficient") != NULL)
+        return ATL_E_LIMIT;
+    if (strstr(message, "already exists") != NULL)
+        return ATL_E_EXISTS;
+    return strstr(message, "in use") != NULL ? ATL_E_CONFLICT : ATL_E_IO;
+}
+
+enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words, char **ret_output,
+                             struct atl_error *err)
+{
+    static const char *const env[] = {"LVM_SUPPRESS_FD_WARNINGS=1", NULL};
+    const char *argv[WORDS_MAX + 2] = {"lvm"};
+    for (size_t i = 0; words[i] != NULL; i++) {
+        atl_assert(i < WORDS_MAX);
+        argv[i + 1] = words[i];
+    }
+    const struct worker_tool tool = {.argv = argv,
+                                     .package = "lvm2",
+                                     .env = env,
+                                     .timeout = ret_output != NULL ? REPORT_TIMEOUT : CHANGE_TIMEOUT};
+    struct atl_error error = {0};
+    if (worker_run(call, &tool, ret_output, &error) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, classify(error.text), NULL, "%s: %s", words[0], error.text);
+}
+
+enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)
+{
+    const char *const words[] = {"lvs",       "--noheadings",     "--separator=|",
+                                 "--units=b", "--nosuffix",       "--config=report{time_format=\"%s\"}",
+                                 "--options", WORKER_LVS_COLUMNS, call->settings->vgname,
+                                 NULL};
+    char *report = NULL;
+    if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
+        return ATL_E_INVALID;
+    const enum atl_code code = worker_lvm_run(call, words, &report, err);
+    if (code == ATL_OK)
+        *ret_lvs = worker_lvs_read(report, call->arena);
+    return code;
+}
+
+/* One volume group can hold storages of both types, and the volumes of the host. */
+static bool belongs(const struct worker_call *call, const struct worker_lv *lv)
+{
+    const Atoll__Storage__V1__Config *settings = call->settings;
+    if (strcmp(call->in->type, "lvmthin") == 0)
+        return settings->thinpool != NULL && strcmp(lv->pool, settings->thinpool) == 0;
+    return lv->is_plain && (!settings->tagged_only || strstr(lv->tags, "pve-vm-") != NULL);
+}
+
+enum atl_code worker_lvm_find(struct worker_call *call, struct worker_lvs *ret_lvs,
+                              const struct worker_lv **ret_lv, struct atl_error *err)
+{
+    const enum atl_code code = worker_lvm_read(call, ret_lvs, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_lv = worker_lvs_find(ret_lvs, call->in->volume);
+    if (*ret_lv == NULL || !belongs(call, *ret_lv))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' does not exist", call->in->volume);
+    return ATL_OK;
+}
+
+const char *worker_lvm_full_name(const struct worker_call *call, const char *name)
+{
+    return atl_arena_format(call->arena, "%s/%s", call->settings->vgname, name);
+}
+
+const char *worker_lvm_snapshot_name(const struct worker_call *call, const char *snapshot)
+{
+    return atl_arena_format(call->arena, "snap_%s_%s", call->in->volume, snapshot);
+}
+
+const char *worker_lvm_size(const struct worker_call *call)
+{
+    return atl_arena_format(call->arena, "%" PRIu64 "k", (call->in->size_bytes + 1023) / 1024);
+}
+
+static char *device_of(const struct worker_call *call, const char *name)
+{
+    return atl_arena_format(call->arena, "/dev/%s", worker_lvm_full_name(call, name));
+}
+
+static Atoll__Storage__V1__WorkerVolume *add_volume(struct worker_call *call, const struct worker_lv *lv)
+{
+    Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, lv->name, lv->size_bytes);
+    const double share = lv->is_plain ? 1 : lv->data_share;
+    pb_storage_worker_volume_set_used_bytes(volume, (uint64_t)((double)lv->size_bytes * share));
+    pb_storage_worker_volume_set_ctime(volume, lv->ctime);
+    volume->path = device_of(call, lv->name);
+    return volume;
+}
+
+enum atl_code worker_lvm_list(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const enum atl_code code = worker_lvm_read(call, &lvs, err);
+    for (size_t i = 0; i < lvs.count; i++)
+        if (belongs(call, &lvs.items[i]))
+            (void)add_volume(call, &lvs.items[i]);
+    return code;
+}
+
+enum atl_code worker_lvm_inspect(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code != ATL_OK)
+        return code;
+    Atoll__Storage__V1__WorkerVolume *volume = add_volume(call, lv);
+    const char *prefix = worker_lvm_snapshot_name(call, "");
+    volume->snapshots = atl_arena_array(call->arena, char *, lvs.count);
+    for (size_t i = 0; i < lvs.count; i++)
+        if (strncmp(lvs.items[i].name, prefix, strlen(prefix)) == 0)
+            volume->snapshots[volume->n_snapshots++] = lvs.items[i].name + strlen(prefix);
+    return ATL_OK;
+}
+
+/* lvextend refuses the present size. */
+enum atl_code worker_lvm_resize(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code != ATL_OK || lv->size_bytes >= call->in->size_bytes)
+        return code;
+    return WORKER_LVM(call, err, "lvextend", "--size", worker_lvm_size(call),
+                      worker_lvm_full_name(call, lv->name));
+}
+
+enum atl_code worker_lvm_rename(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code != ATL_OK)
+        return code;
+    return WORKER_LVM(call, err, "lvrename", call->settings->vgname, lv->name, call->in->to);
+}
+
+/* Finds the volume or the snapshot of the request. */
+static enum atl_code find_target(struct worker_call *call, const struct worker_lv **ret_lv,
+                                 struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const enum atl_code code = worker_lvm_find(call, &lvs, ret_lv, err);
+    if (code != ATL_OK || call->in->snapshot == NULL)
+        return code;
+    *ret_lv = worker_lvs_find(&lvs, worker_lvm_snapshot_name(call, call->in->snapshot));
+    return *ret_lv != NULL
+               ? ATL_OK
+               : atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
+}
+
+enum atl_code worker_lvm_activate(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = find_target(call, &lv, err);
+    if (code != ATL_OK)
+        return code;
+    call->out->path = device_of(call, lv->name);
+    if (lv->is_active)
+        return ATL_OK;
+    return WORKER_LVM(call, err, "lvchange", "--activate=y", "--ignoreactivationskip",
+                      worker_lvm_full_name(call, lv->name));
+}
+
+enum atl_code worker_lvm_deactivate(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = find_target(call, &lv, err);
+    if (code != ATL_OK || !lv->is_active)
+        return code;
+    return WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name));
+}
+
+enum atl_code worker_lvm_protect(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = find_target(call, &lv, err);
+    if (code != ATL_OK || !lv->is_writable)
+        return code;
+    return WORKER_LVM(call, err, "lvchange", "--permission=r", worker_lvm_full_name(call, lv->name));
+}

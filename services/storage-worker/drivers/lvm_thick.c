@@ -1,0 +1,101 @@
+/* The type lvm: logical volumes with all their space, and without snapshots. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#include "drivers/lvm.h"
+#include "io/fs.h"
+
+static enum atl_code lvm_status(struct worker_call *call, struct atl_error *err)
+{
+    const char *const words[] = {
+        "vgs", "--noheadings", "--units=b", "--nosuffix", "--options=vg_size,vg_free", call->settings->vgname,
+        NULL};
+    char *report = NULL;
+    if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
+        return ATL_E_INVALID;
+    if (worker_lvm_run(call, words, &report, NULL) != ATL_OK) /* its last message does not name the cause */
+        return atl_fail(err, ATL_E_IO, "vgname", "lvm does not find the volume group '%s'",
+                        call->settings->vgname);
+    const uint64_t total_bytes = strtoull(report, &report, 10);
+    const uint64_t free_bytes = strtoull(report, NULL, 10);
+    Atoll__Storage__V1__WorkerStatus *status = call->out->status = pb_storage_worker_status_new(call->arena);
+    pb_storage_worker_status_set_total_bytes(status, total_bytes);
+    pb_storage_worker_status_set_used_bytes(status, total_bytes - free_bytes);
+    pb_storage_worker_status_set_avail_bytes(status, free_bytes);
+    return ATL_OK;
+}
+
+static enum atl_code lvm_scan(struct worker_call *call, struct atl_error *err)
+{
+    char *report = NULL;
+    const enum atl_code code = worker_lvm_run(
+        call, (const char *const[]){"vgs", "--noheadings", "--options=vg_name", NULL}, &report, err);
+    if (code == ATL_OK)
+        worker_findings_read(WORKER_NAMES, report, call->arena, call->out);
+    return code;
+}
+
+/* The tag is the one that tagged_only selects. The agent clears the start of the volume. */
+static enum atl_code lvm_create(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
+        return ATL_E_INVALID;
+    return WORKER_LVM(call, err, "lvcreate", "--yes", "--wipesignatures=y", "--size", worker_lvm_size(call),
+                      "--addtag", atl_arena_format(call->arena, "pve-vm-%" PRIu32, call->in->vmid), "--name",
+                      call->in->volume, call->settings->vgname);
+}
+
+static enum atl_code write_zeros(const struct worker_call *call, uint64_t size_bytes, struct atl_error *err)
+{
+    const int64_t step_mib =
+        call->settings->has_saferemove_stepsize ? call->settings->saferemove_stepsize : 32;
+    const uint64_t step = (uint64_t)step_mib << 20;
+    ATL_CLOSE_AT_EXIT int fd = open(call->out->path, O_WRONLY | O_CLOEXEC);
+    for (uint64_t at = 0; at < size_bytes; at += step) {
+        uint64_t range[2] = {at, size_bytes - at < step ? size_bytes - at : step};
+        if (fd < 0 || ioctl(fd, BLKZEROOUT, range) != 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot overwrite '%s': %s", call->out->path,
+                            strerror(errno));
+        worker_progress((double)at / (double)size_bytes);
+    }
+    return ATL_OK;
+}
+
+/* The deactivation fails if a guest has the volume open. */
+static enum atl_code overwrite(struct worker_call *call, const struct worker_lv *lv, struct atl_error *err)
+{
+    enum atl_code code = worker_lvm_deactivate(call, err);
+    if (code == ATL_OK && !lv->is_writable)
+        code = WORKER_LVM(call, err, "lvchange", "--permission=rw", worker_lvm_full_name(call, lv->name));
+    if (code == ATL_OK)
+        code = worker_lvm_activate(call, err);
+    return code == ATL_OK ? write_zeros(call, lv->size_bytes, err) : code;
+}
+
+static enum atl_code lvm_remove(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code == ATL_OK && call->settings->saferemove)
+        code = overwrite(call, lv, err);
+    return code == ATL_OK ? WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, lv->name))
+                          : code;
+}
+
+const struct worker_verb worker_lvm[] = {{"status", lvm_status},
+                                         {"scan", lvm_scan},
+                                         {"list", worker_lvm_list},
+                                         {"inspect", worker_lvm_inspect},
+                                         {"create", lvm_create},
+                                         {"remove", lvm_remove},
+                                         {"resize", worker_lvm_resize},
+                                         {"rename", worker_lvm_rename},
+                                         {"activate", worker_lvm_activate},
+                                         {"deactivate", worker_lvm_deactivate},
+                                         {"protect", worker_lvm_protect},
+                                         {NULL, NULL}};

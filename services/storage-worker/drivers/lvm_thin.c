@@ -1,0 +1,163 @@
+/* The type lvmthin. A snapshot is the thin volume snap_VOLUME_NAME. A clone does not need its base. */
+#include <string.h>
+
+#include "drivers/lvm.h"
+#include "pure/buf.h"
+
+static enum atl_code find_pool(struct worker_call *call, struct worker_lvs *ret_lvs,
+                               const struct worker_lv **ret_pool, struct atl_error *err)
+{
+    const char *name = call->settings->thinpool;
+    if (worker_require(name, "thinpool", err) != ATL_OK)
+        return ATL_E_INVALID;
+    const enum atl_code code = worker_lvm_read(call, ret_lvs, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_pool = worker_lvs_find(ret_lvs, name);
+    if (*ret_pool == NULL || !(*ret_pool)->is_pool)
+        return atl_fail(err, ATL_E_IO, "thinpool", "the volume group '%s' has no thin pool '%s'",
+                        call->settings->vgname, name);
+    return ATL_OK;
+}
+
+/* An inactive pool does not report its usage. */
+static enum atl_code thin_status(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *pool = NULL;
+    enum atl_code code = find_pool(call, &lvs, &pool, err);
+    if (code == ATL_OK && !pool->is_active) {
+        code = WORKER_LVM(call, err, "lvchange", "--activate=y", worker_lvm_full_name(call, pool->name));
+        code = code == ATL_OK ? find_pool(call, &lvs, &pool, err) : code;
+    }
+    if (code != ATL_OK)
+        return code;
+    Atoll__Storage__V1__WorkerStatus *status = call->out->status = worker_lvs_judge(&lvs, pool, call->arena);
+    pb_storage_worker_status_set_rollback(status, "any");
+    pb_storage_worker_status_set_freezes(status, true);
+    pb_storage_worker_status_set_clones(status, true);
+    return ATL_OK;
+}
+
+static enum atl_code thin_scan(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    ATL_BUF_AT_EXIT struct atl_buf names = {0};
+    const enum atl_code code = worker_lvm_read(call, &lvs, err);
+    for (size_t i = 0; i < lvs.count; i++)
+        if (lvs.items[i].is_pool)
+            atl_buf_printf(&names, "%s\n", lvs.items[i].name);
+    if (names.length > 0)
+        worker_findings_read(WORKER_NAMES, atl_arena_strdup(call->arena, names.data), call->arena, call->out);
+    return code;
+}
+
+static enum atl_code thin_create(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK ||
+        worker_require(call->settings->thinpool, "thinpool", err) != ATL_OK)
+        return ATL_E_INVALID;
+    return WORKER_LVM(call, err, "lvcreate", "--yes", "--virtualsize", worker_lvm_size(call), "--name",
+                      call->in->volume, "--thinpool", worker_lvm_full_name(call, call->settings->thinpool));
+}
+
+static enum atl_code remove_if_listed(struct worker_call *call, const struct worker_lvs *lvs,
+                                      const char *name, struct atl_error *err)
+{
+    if (worker_lvs_find(lvs, name) == NULL)
+        return ATL_OK;
+    return WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, name));
+}
+
+/* An open volume keeps its snapshots. The volume goes last, so that an interrupted removal can be repeated.
+ */
+static enum atl_code thin_remove(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const char *prefix = worker_lvm_snapshot_name(call, "");
+    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code == ATL_OK && lv->is_active)
+        code = WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name));
+    for (size_t i = 0; code == ATL_OK && i < lvs.count; i++)
+        if (strncmp(lvs.items[i].name, prefix, strlen(prefix)) == 0)
+            code = remove_if_listed(call, &lvs, lvs.items[i].name, err);
+    return code == ATL_OK ? remove_if_listed(call, &lvs, lv->name, err) : code;
+}
+
+static enum atl_code thin_snapshot(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const char *name = worker_lvm_snapshot_name(call, call->in->snapshot);
+    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code == ATL_OK)
+        code = remove_if_listed(call, &lvs, name, err);
+    if (code != ATL_OK)
+        return code;
+    return WORKER_LVM(call, err, "lvcreate", "--snapshot", "--permission=r", "--name", name,
+                      worker_lvm_full_name(call, lv->name));
+}
+
+static enum atl_code thin_delete_snapshot(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const enum atl_code code = worker_lvm_read(call, &lvs, err);
+    return code == ATL_OK
+               ? remove_if_listed(call, &lvs, worker_lvm_snapshot_name(call, call->in->snapshot), err)
+               : code;
+}
+
+static enum atl_code derive(struct worker_call *call, const char *origin, const char *name,
+                            struct atl_error *err)
+{
+    return WORKER_LVM(call, err, "lvcreate", "--snapshot", "--permission=rw", "--setactivationskip=n",
+                      "--activate=n", "--name", name, worker_lvm_full_name(call, origin));
+}
+
+/* After an interruption the volume may be missing, so only the snapshot must exist. */
+static enum atl_code thin_rollback(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const char *snapshot = worker_lvm_snapshot_name(call, call->in->snapshot);
+    const char *next = atl_arena_format(call->arena, "rollback_%s", call->in->volume);
+    enum atl_code code = worker_lvm_read(call, &lvs, err);
+    if (code == ATL_OK && worker_lvs_find(&lvs, snapshot) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
+    if (code == ATL_OK)
+        code = remove_if_listed(call, &lvs, next, err);
+    if (code == ATL_OK)
+        code = derive(call, snapshot, next, err);
+    if (code != ATL_OK)
+        return code;
+    code = remove_if_listed(call, &lvs, call->in->volume, err);
+    if (code == ATL_OK)
+        return WORKER_LVM(call, err, "lvrename", call->settings->vgname, next, call->in->volume);
+    (void)!WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, next));
+    return code;
+}
+
+static enum atl_code thin_clone(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    return code == ATL_OK ? derive(call, lv->name, call->in->to, err) : code;
+}
+
+const struct worker_verb worker_lvmthin[] = {{"status", thin_status},
+                                             {"scan", thin_scan},
+                                             {"list", worker_lvm_list},
+                                             {"inspect", worker_lvm_inspect},
+                                             {"create", thin_create},
+                                             {"remove", thin_remove},
+                                             {"resize", worker_lvm_resize},
+                                             {"rename", worker_lvm_rename},
+                                             {"activate", worker_lvm_activate},
+                                             {"deactivate", worker_lvm_deactivate},
+                                             {"snapshot", thin_snapshot},
+                                             {"rollback", thin_rollback},
+                                             {"delete-snapshot", thin_delete_snapshot},
+                                             {"protect", worker_lvm_protect},
+                                             {"clone", thin_clone},
+                                             {NULL, NULL}};

@@ -1,0 +1,132 @@
+/* atoll-storage-driver RUN STATE: serves the request on its standard input. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/request.h"
+#include "drivers/driver.h"
+#include "io/fs.h"
+#include "io/wait.h"
+#include "pure/worker_error.h"
+
+enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30 };
+#define STATUS_LOCK_TIMEOUT (8 * ATL_SECOND)
+#define VOLUME_LOCK_TIMEOUT (30 * ATL_SECOND)
+
+static const struct {
+    const char *type;
+    const struct worker_verb *verbs;
+} drivers[] = {{"nfs", worker_nfs},       {"cifs", worker_cifs}, {"glusterfs", worker_glusterfs},
+               {"cephfs", worker_cephfs}, {"lvm", worker_lvm},   {"lvmthin", worker_lvmthin},
+               {"rbd", worker_rbd}};
+
+static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
+{
+    if (strcmp(request->type, "plugin") == 0)
+        return worker_call_plugin;
+    for (size_t i = 0; i < ATL_COUNT(drivers); i++)
+        for (const struct worker_verb *verb = drivers[i].verbs; verb->name != NULL; verb++)
+            if (strcmp(drivers[i].type, request->type) == 0 && strcmp(verb->name, request->verb) == 0)
+                return verb->fn;
+    return NULL;
+}
+
+/* Task workers of the agent do not have the secrets. They use what the agent has sent last. */
+static enum atl_code keep_credential(struct worker_call *call, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf kept = {0};
+    const char *sent = call->in->credential;
+    const char *path =
+        worker_private_path(call, "secrets", atl_arena_format(call->arena, "%s:sent", call->in->storage));
+    if (atl_fs_read(path, REQUEST_MAX_BYTES, NULL, &kept, NULL) != ATL_OK)
+        atl_buf_text(&kept, "");
+    const char *old = kept.length > 0 ? kept.data : "";
+    const char *now = sent != NULL ? sent : atl_arena_strdup(call->arena, old);
+    call->credential = now[0] != '\0' ? now : NULL;
+    if (strcmp(now, old) == 0 || strcmp(call->in->verb, "scan") == 0)
+        return ATL_OK;
+    return worker_write_secret(call, "sent", now, &path, err);
+}
+
+/* Returns the open and locked file, or -1. Its last holder removes the file. */
+static int try_lock(const char *path)
+{
+    struct stat st;
+    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &st) != 0 || st.st_nlink == 0)
+        return -1;
+    return ATL_STEAL_FD(fd);
+}
+
+/* An earlier driver may still work, although the agent has given up on it. */
+static enum atl_code run_locked(struct worker_call *call, worker_verb_fn *fn, struct atl_error *err)
+{
+    const char *volume = call->in->volume;
+    const atl_ns timeout = volume != NULL ? VOLUME_LOCK_TIMEOUT : STATUS_LOCK_TIMEOUT;
+    const char *path = worker_private_path(
+        call, "locks",
+        atl_arena_format(call->arena, "%.50s:%s", call->in->storage, volume != NULL ? volume : ""));
+    struct atl_wait wait = atl_wait_begin(timeout, 10 * ATL_MS);
+    ATL_CLOSE_AT_EXIT int fd = try_lock(path);
+    while (fd < 0 && atl_wait_pause(&wait)) {
+        worker_progress(0);
+        fd = try_lock(path);
+    }
+    if (fd < 0 && volume != NULL)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "an earlier change of '%s' has not ended", volume);
+    if (fd < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "it has not answered an earlier request");
+    const enum atl_code code = fn(call, err);
+    (void)unlink(path);
+    return code;
+}
+
+static enum atl_code serve(struct worker_call *call, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    (void)alarm(REQUEST_WITHIN_S);
+    if (!atl_fs_read_fd(STDIN_FILENO, REQUEST_MAX_BYTES, &text))
+        return atl_fail(err, ATL_E_INVALID, NULL, "cannot read the request: %s", strerror(errno));
+    (void)alarm(0);
+    enum atl_code code = worker_request_read(text.data, text.length, call->arena, &call->in, err);
+    if (code != ATL_OK)
+        return code;
+    call->settings = call->in->settings;
+    worker_verb_fn *fn = find_verb(call->in);
+    if (fn == NULL)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "a storage of type '%s' does not support '%s'",
+                        call->in->type, call->in->verb);
+    code = keep_credential(call, err);
+    if (code != ATL_OK)
+        return code;
+    const bool is_alone = worker_verb_changes(call->in->verb) || strcmp(call->in->verb, "status") == 0;
+    return is_alone ? run_locked(call, fn, err) : fn(call, err);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 3) {
+        (void)fputs("usage: atoll-storage-driver RUN STATE; storage-worker starts this program\n", stderr);
+        return 2;
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    struct atl_arena arena = {0};
+    struct atl_error error = {0};
+    struct worker_call call = {.arena = &arena,
+                               .out = pb_storage_worker_reply_new(&arena),
+                               .run_dir = atl_arena_format(&arena, "%s/storage-worker", argv[1]),
+                               .state_dir = atl_arena_format(&arena, "%s/storage-worker", argv[2])};
+    const enum atl_code code = serve(&call, &error);
+    if (code != ATL_OK) {
+        call.out = pb_storage_worker_reply_new(&arena);
+        pb_storage_worker_reply_set_error(call.out, atl_worker_error_to_text(code));
+        call.out->message = error.text;
+    }
+    worker_send(call.out);
+    _exit(0); /* the threads of librados may still run */
+}

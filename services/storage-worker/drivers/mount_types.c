@@ -1,0 +1,259 @@
+/* The types nfs, cifs, glusterfs and cephfs: how each is mounted and scanned. */
+#include <pwd.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "drivers/ceph.h"
+#include "drivers/mount.h"
+
+#define SCAN_TIMEOUT (15 * ATL_SECOND)
+
+static const char *in_brackets(const struct worker_call *call, const char *server)
+{
+    return strchr(server, ':') != NULL ? atl_arena_format(call->arena, "[%s]", server) : server;
+}
+
+/* The storage's options come last, so that they override the others. */
+static const char *with_options(const struct worker_call *call, const char *options)
+{
+    const char *own = call->settings->options;
+    return own != NULL ? atl_arena_format(call->arena, "%s,%s", options, own) : options;
+}
+
+static const char *port_of(const struct worker_call *call, const char *usual)
+{
+    const char *found = strstr(with_options(call, ""), ",port=");
+    const char *digits = found != NULL ? found + strlen(",port=") : "0";
+    return digits[0] != '0' ? atl_arena_strndup(call->arena, digits, strcspn(digits, ",")) : usual;
+}
+
+static enum atl_code run_mount(struct worker_call *call, const char *const *argv, const char *package,
+                               struct atl_error *err)
+{
+    const struct worker_tool tool = {.argv = argv, .package = package, .timeout = WORKER_MOUNT_TIMEOUT};
+    return worker_run(call, &tool, NULL, err);
+}
+
+/* --- nfs --- */
+
+static const char *nfs_source(const struct worker_call *call)
+{
+    return atl_arena_format(call->arena, "%s:%s", in_brackets(call, call->settings->server),
+                            call->settings->export);
+}
+
+static enum atl_code mount_nfs(struct worker_call *call, struct atl_error *err)
+{
+    const char *const argv[] = {
+        "mount.nfs", nfs_source(call), call->settings->path, "-o", with_options(call, "retry=0"), NULL};
+    const char *own = with_options(call, "");
+    const bool is_tcp = strstr(own, "udp") == NULL && strstr(own, "rdma") == NULL;
+    const enum atl_code code =
+        is_tcp ? worker_probe_port(call->settings->server, port_of(call, "2049"), err) : ATL_OK;
+    return code == ATL_OK ? run_mount(call, argv, "nfs-common", err) : code;
+}
+
+static enum atl_code nfs_status(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->server, "server", err) != ATL_OK ||
+        worker_require(call->settings->export, "export", err) != ATL_OK)
+        return ATL_E_INVALID;
+    return worker_mount_status(call, &(const struct worker_mount){nfs_source(call), "nfs", mount_nfs}, err);
+}
+
+/* A server that has only version 4 cannot list its exports. */
+static enum atl_code nfs_scan(struct worker_call *call, struct atl_error *err)
+{
+    const char *const argv[] = {"showmount", "--no-headers", "--exports", "--", call->settings->server, NULL};
+    const struct worker_tool tool = {.argv = argv, .package = "nfs-common", .timeout = SCAN_TIMEOUT};
+    if (worker_require(call->settings->server, "server", err) != ATL_OK)
+        return ATL_E_INVALID;
+    const enum atl_code code = worker_probe_port(call->settings->server, "111", err);
+    return code == ATL_OK ? worker_scan(call, &tool, WORKER_EXPORTS, err) : code;
+}
+
+const struct worker_verb worker_nfs[] = {{"status", nfs_status}, {"scan", nfs_scan}, {NULL, NULL}};
+
+/* --- cifs --- */
+
+/* mount.cifs and smbclient read the same form. */
+static enum atl_code write_login(struct worker_call *call, const char **ret_path, struct atl_error *err)
+{
+    const Atoll__Storage__V1__Config *settings = call->settings;
+    const char *password = call->credential != NULL ? call->credential : "";
+    const char *domain = settings->domain != NULL ? settings->domain : "";
+    if (strpbrk(atl_arena_format(call->arena, "%s%s%s", settings->username, password, domain), "\r\n") !=
+        NULL)
+        return atl_fail(err, ATL_E_INVALID, "username", "a user name, password or domain has a line break");
+    const char *text =
+        atl_arena_format(call->arena, "username=%s\npassword=%s\n", settings->username, password);
+    if (domain[0] != '\0')
+        text = atl_arena_format(call->arena, "%sdomain=%s\n", text, domain);
+    return worker_write_secret(call, atl_arena_format(call->arena, "login-%d", getpid()), text, ret_path,
+                               err);
+}
+
+static const char *cifs_source(const struct worker_call *call)
+{
+    const Atoll__Storage__V1__Config *settings = call->settings;
+    return atl_arena_format(call->arena, "//%s/%s%s", settings->server, settings->share,
+                            settings->subdir != NULL ? settings->subdir : "");
+}
+
+/* SMB has no owners that libvirt could change, so QEMU's group gets all files. */
+static enum atl_code mount_cifs(struct worker_call *call, struct atl_error *err)
+{
+    const Atoll__Storage__V1__Config *settings = call->settings;
+    const struct passwd *qemu = getpwnam("libvirt-qemu");
+    const char *login = NULL;
+    enum atl_code code = worker_probe_port(settings->server, port_of(call, "445"), err);
+    if (code == ATL_OK && settings->username != NULL)
+        code = write_login(call, &login, err);
+    if (code != ATL_OK)
+        return code;
+    const char *options = atl_arena_format(
+        call->arena, "soft,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s", qemu != NULL ? qemu->pw_gid : 0,
+        settings->smbversion != NULL ? settings->smbversion : "default",
+        login != NULL ? "credentials=" : "guest,username=guest", login != NULL ? login : "");
+    const char *const argv[] = {"mount.cifs", cifs_source(call),           settings->path,
+                                "-o",         with_options(call, options), NULL};
+    code = run_mount(call, argv, "cifs-utils", err);
+    if (login != NULL)
+        (void)unlink(login);
+    return code;
+}
+
+static enum atl_code cifs_status(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->server, "server", err) != ATL_OK ||
+        worker_require(call->settings->share, "share", err) != ATL_OK)
+        return ATL_E_INVALID;
+    return worker_mount_status(call, &(const struct worker_mount){cifs_source(call), "cifs", mount_cifs},
+                               err);
+}
+
+static enum atl_code cifs_scan(struct worker_call *call, struct atl_error *err)
+{
+    const char *login = NULL;
+    if (worker_require(call->settings->server, "server", err) != ATL_OK)
+        return ATL_E_INVALID;
+    enum atl_code code = worker_probe_port(call->settings->server, "445", err);
+    if (code == ATL_OK && call->settings->username != NULL)
+        code = write_login(call, &login, err);
+    if (code != ATL_OK)
+        return code;
+    const char *const argv[] = {
+        "smbclient", "--grepable", atl_arena_format(call->arena, "--list=%s", call->settings->server),
+        login != NULL ? atl_arena_format(call->arena, "--authentication-file=%s", login) : "--no-pass", NULL};
+    const struct worker_tool tool = {.argv = argv, .package = "smbclient", .timeout = SCAN_TIMEOUT};
+    code = worker_scan(call, &tool, WORKER_SHARES, err);
+    if (login != NULL)
+        (void)unlink(login);
+    return code;
+}
+
+const struct worker_verb worker_cifs[] = {{"status", cifs_status}, {"scan", cifs_scan}, {NULL, NULL}};
+
+/* --- glusterfs --- */
+
+/* Either server can hand out the description of the volume. */
+static enum atl_code mount_glusterfs(struct worker_call *call, struct atl_error *err)
+{
+    const Atoll__Storage__V1__Config *settings = call->settings;
+    const bool takes_second =
+        settings->server2 != NULL && worker_probe_port(settings->server, "24007", NULL) != ATL_OK;
+    const char *server = takes_second ? settings->server2 : settings->server;
+    const char *const argv[] = {"mount.glusterfs",
+                                atl_arena_format(call->arena, "%s:/%s", server, settings->volume),
+                                settings->path, NULL};
+    const enum atl_code code = worker_probe_port(server, "24007", err);
+    return code == ATL_OK ? run_mount(call, argv, "glusterfs-client", err) : code;
+}
+
+static enum atl_code glusterfs_status(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->server, "server", err) != ATL_OK ||
+        worker_require(call->settings->volume, "volume", err) != ATL_OK)
+        return ATL_E_INVALID;
+    const char *source =
+        atl_arena_format(call->arena, "%s:/%s", call->settings->server, call->settings->volume);
+    return worker_mount_status(call, &(const struct worker_mount){source, "glusterfs", mount_glusterfs}, err);
+}
+
+static enum atl_code glusterfs_scan(struct worker_call *call, struct atl_error *err)
+{
+    if (worker_require(call->settings->server, "server", err) != ATL_OK)
+        return ATL_E_INVALID;
+    const char *const argv[] = {"gluster",
+                                atl_arena_format(call->arena, "--remote-host=%s", call->settings->server),
+                                "volume", "list", NULL};
+    const struct worker_tool tool = {.argv = argv, .package = "glusterfs-cli", .timeout = SCAN_TIMEOUT};
+    const enum atl_code code = worker_probe_port(call->settings->server, "24007", err);
+    return code == ATL_OK ? worker_scan(call, &tool, WORKER_NAMES, err) : code;
+}
+
+const struct worker_verb worker_glusterfs[] = {
+    {"status", glusterfs_status}, {"scan", glusterfs_scan}, {NULL, NULL}};
+
+/* --- cephfs --- */
+
+static const char *cephfs_folder(const struct worker_call *call)
+{
+    return call->settings->subdir != NULL ? call->settings->subdir : "/";
+}
+
+static enum atl_code mount_ceph_fuse(struct worker_call *call, const struct worker_ceph *ceph,
+                                     const char *key_file, struct atl_error *err)
+{
+    struct atl_arena *arena = call->arena;
+    const char *argv[12] = {"ceph-fuse",
+                            atl_arena_format(arena, "--conf=%s", ceph->conf),
+                            atl_arena_format(arena, "--id=%s", ceph->user),
+                            atl_arena_format(arena, "--client_mountpoint=%s", cephfs_folder(call)),
+                            "--client_mount_timeout=10",
+                            "--admin_socket=",
+                            call->settings->path};
+    size_t count = 7;
+    if (ceph->monitors != NULL)
+        argv[count++] = atl_arena_format(arena, "--mon_host=%s", ceph->monitors);
+    if (key_file != NULL)
+        argv[count++] = atl_arena_format(arena, "--keyfile=%s", key_file);
+    if (call->settings->fs_name != NULL)
+        argv[count] = atl_arena_format(arena, "--client_fs=%s", call->settings->fs_name);
+    return run_mount(call, argv, "ceph-fuse", err);
+}
+
+static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *err)
+{
+    struct atl_arena *arena = call->arena;
+    struct worker_ceph ceph;
+    const char *key_file = NULL;
+    enum atl_code code = worker_ceph_describe(call, &ceph, err);
+    if (code == ATL_OK && ceph.key != NULL)
+        code = worker_write_secret(call, "key", ceph.key, &key_file, err);
+    if (code != ATL_OK)
+        return code;
+    if (call->settings->fuse)
+        return mount_ceph_fuse(call, &ceph, key_file, err);
+    const char *options = atl_arena_format(arena, "name=%s,conf=%s,mount_timeout=10", ceph.user, ceph.conf);
+    if (key_file != NULL)
+        options = atl_arena_format(arena, "%s,secretfile=%s", options, key_file);
+    if (call->settings->fs_name != NULL)
+        options = atl_arena_format(arena, "%s,mds_namespace=%s", options, call->settings->fs_name);
+    const char *source =
+        atl_arena_format(arena, "%s:%s", ceph.monitors != NULL ? ceph.monitors : "", cephfs_folder(call));
+    const char *const argv[] = {"mount.ceph", source, call->settings->path, "-o", with_options(call, options),
+                                NULL};
+    return run_mount(call, argv, "ceph-common", err);
+}
+
+/* The list of monitors may change while the file system stays the same. */
+static enum atl_code cephfs_status(struct worker_call *call, struct atl_error *err)
+{
+    const char *name = call->settings->fs_name;
+    const char *source =
+        atl_arena_format(call->arena, "CephFS %s:%s", name != NULL ? name : "", cephfs_folder(call));
+    return worker_mount_status(call, &(const struct worker_mount){source, "ceph", mount_cephfs}, err);
+}
+
+const struct worker_verb worker_cephfs[] = {{"status", cephfs_status}, {NULL, NULL}};

@@ -1,0 +1,2 @@
+atl_unit_test(test_worker_core test_worker_core.c LIBS storage_worker_core)
+atl_fuzzer(fuzz_worker fuzz_worker.c LIBS storage_worker_core)

@@ -1,0 +1,271 @@
+#!/usr/bin/python3
+"""Storages that storage-worker serves, with real guests and real servers: a strict plugin, RBD, CephFS and GlusterFS."""
+import concurrent.futures
+import hashlib
+import lzma
+import os
+import time
+import unittest
+from pathlib import Path
+from typing import Any, cast
+
+import support_path  # noqa: F401
+from support.ceph import Ceph
+from support.deploy import guests
+from support.node import NodeEnv
+from support.paths import BUILD, TOP
+from support.plugins import install_plugins
+from support.rest import ApiError, Rest, TaskError
+from support.wait import wait_for, wait_for_api
+
+CONFORMANCE = os.path.join(TOP, "tools", "storage-plugin", "conformance")
+IMAGE = f"local:import/{os.path.basename(guests.DISK)}"
+env = cast(NodeEnv, None)
+rest = cast(Rest, None)
+ceph = cast(Ceph, None)
+
+
+def setUpModule() -> None:
+    global env, rest, ceph
+    env = NodeEnv()
+    unittest.addModuleCleanup(env.stop)
+    rest = env.rest
+    env.set_up_storage()
+    rest.post("/storage", storage="archives", type="dir", path=f"{env.folder}/archives", content="backup")
+    ceph = Ceph(env.node)
+    unittest.addModuleCleanup(ceph.down)
+    ceph.up()
+
+
+def do(verb: str, *path: object, **params: Any) -> Any:
+    answer = getattr(rest, verb)(env.path(*path), **params)
+    return rest.wait(answer, 300) if str(answer).startswith("UPID:") else answer
+
+
+def volumes(storage: str) -> list[str]:
+    return [row["volid"] for row in do("get", "storage", storage, "content")]
+
+
+def remove_guests() -> None:
+    for row in sorted(rest.get("/cluster/resources", type="vm"), key=lambda row: -row["vmid"]):
+        if do("get", row["type"], row["vmid"], "status", "current")["status"] == "running":
+            do("post", row["type"], row["vmid"], "status", "stop")
+        do("delete", row["type"], row["vmid"])
+
+
+class Devices:
+    """Every type with devices passes these."""
+    STORAGE = ""
+
+    def setUp(self) -> None:
+        self.case = cast(unittest.TestCase, self)
+        self.case.addCleanup(lambda: self.case.assertEqual(volumes(self.STORAGE), []))
+        self.case.addCleanup(remove_guests)
+
+    def in_vm(self, vmid: int, script: str) -> str:
+        env.wait_for_agent(vmid, 300)
+        pid = do("post", "qemu", vmid, "agent", "exec", command=["/bin/sh", "-c", script])["pid"]
+        status = wait_for("the command", 120, lambda: (
+            found := do("get", "qemu", vmid, "agent", "exec-status", pid=pid))["exited"] and found)
+        return str(status.get("out-data", "")).strip()
+
+    def in_ct(self, vmid: int, script: str) -> str:
+        return env.atoll("ct", "exec", str(vmid), "--", "/bin/sh", "-c", script).stdout.strip()
+
+    def back_up(self, vmid: int) -> str:
+        do("post", "vzdump", vmid=vmid, storage="archives", mode="snapshot")
+        return str(max(row["volid"] for row in do("get", "storage", "archives", "content", vmid=vmid)))
+
+    def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
+        store = self.STORAGE
+        env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
+        self.case.assertEqual(volumes(store), [f"{store}:vm-100-{name}" for name in ("cloudinit", "disk-0", "disk-1")])
+        self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
+        do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
+        do("put", "qemu", 100, "resize", disk="virtio1", size="64M")
+        self.case.assertGreaterEqual(int(self.in_vm(100, "echo after >/dev/vdb; sync; cat /sys/block/vdb/size")), 64 << 11)
+        do("post", "qemu", 100, "snapshot", "one", "rollback")
+        self.case.assertEqual(self.in_vm(100, "cat /dev/.memory; head -c 6 /dev/vdb"), "kept\nbefore")
+        with self.case.assertRaisesRegex(ApiError, "guest 100 uses it"):
+            do("delete", "storage", store, "content", "vm-100-disk-0")
+
+    def test_a_restore_leaves_no_old_data(self) -> None:
+        data = os.urandom(1 << 16) + bytes(5 << 20) + b"end"
+        Path(env.node.state_dir, "local/import/sparse.raw.xz").write_bytes(lzma.compress(data.ljust(6 << 20, b"\0")))
+        do("post", "qemu", vmid=100, memory=32, scsi0=f"{self.STORAGE}:0,import-from=local:import/sparse.raw.xz")
+        do("post", "qemu", vmid=101, archive=self.back_up(100), storage=self.STORAGE)
+        do("post", "qemu", 101, "move_disk", disk="scsi0", storage="local", format="raw", delete=1)
+        restored = Path(env.node.state_dir, "local/images/101/vm-101-disk-0.raw").read_bytes()
+        self.case.assertEqual(hashlib.md5(restored.rstrip(b"\0")).hexdigest(), hashlib.md5(data).hexdigest())
+
+    def test_firmware_keeps_its_state(self) -> None:
+        do("post", "qemu", vmid=100, memory=128, bios="ovmf", machine="q35", efidisk0="local:1,efitype=4m",
+           tpmstate0=f"{self.STORAGE}:1,version=v2.0")
+        for step in ("start", "stop"):
+            do("post", "qemu", 100, "status", step)
+        store = Path(env.node.state_dir, "local/images/100/vm-100-disk-0.raw").read_bytes()
+        do("post", "qemu", 100, "move_disk", disk="efidisk0", storage=self.STORAGE, delete=1)
+        for step in ("start", "stop"):
+            do("post", "qemu", 100, "status", step)
+        do("post", "qemu", 100, "move_disk", disk="efidisk0", storage="local", delete=1)
+        moved = Path(env.node.state_dir, "local/images/100/vm-100-disk-0.raw").read_bytes()
+        self.case.assertEqual(moved[-len(store):][:100], store[:100])
+
+    def test_a_container_has_snapshots_and_backups(self) -> None:
+        env.make_ct(100, rootfs=f"{self.STORAGE}:0.03", mp0=f"{self.STORAGE}:0.01,mp=/data,backup=1")
+        self.in_ct(100, "echo before >/data/file")
+        do("post", "lxc", 100, "snapshot", snapname="one")
+        self.in_ct(100, "echo after >/data/file")
+        do("post", "lxc", vmid=101, ostemplate=self.back_up(100), restore=1, storage=self.STORAGE, unique=1, start=1)
+        self.case.assertEqual(self.in_ct(101, "cat /data/file"), "after")
+        do("post", "lxc", 100, "snapshot", "one", "rollback")
+        do("put", "lxc", 100, "resize", disk="mp0", size="64M")
+        do("post", "lxc", 100, "status", "start")
+        self.case.assertEqual(self.in_ct(100, "cat /data/file"), "before")
+        self.case.assertGreater(int(self.in_ct(100, "df -m /data").split()[-5]), 50)
+
+    def test_linked_clones_at_once(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0=f"{self.STORAGE}:0.001")
+        do("post", "qemu", 100, "template")
+        with concurrent.futures.ThreadPoolExecutor(10) as pool:
+            list(pool.map(lambda vmid: do("post", "qemu", 100, "clone", newid=vmid), range(101, 111)))
+        self.case.assertEqual(len(volumes(self.STORAGE)), 11)
+        do("post", "qemu", 110, "status", "start")
+
+
+class Plugin(Devices, unittest.TestCase):
+    STORAGE = "strict"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.plugins, cls.folder = install_plugins(env.node.state_dir), Path(env.folder, "strict")
+        cls.folder.mkdir()
+        rest.post("/storage", storage="strict", type="plugin", plugin="strict", path=str(cls.folder))
+
+    def test_both_plugins_conform(self) -> None:
+        for name in ("loop", "strict"):
+            env.run(CONFORMANCE, f"{self.plugins}/{name}", f"path={self.folder}", timeout=300)
+
+    def test_a_volume_without_a_holder_becomes_inactive(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0="strict:0.001", start=1)
+        path = do("get", "storage", "strict", "content", "vm-100-disk-0")["path"]
+        env.kill("storage-agent", "storage-worker")
+        wait_for_api("the agent", 30, lambda: volumes("strict"))
+        self.assertTrue(os.path.lexists(path))
+        do("post", "qemu", 100, "status", "stop")
+        wait_for("the deactivation", 90, lambda: not os.path.lexists(path), 0.5)
+
+    def test_a_rollback_is_refused_before_the_guest_stops(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0="strict:0.001", start=1)
+        for name in ("one", "two"):
+            do("post", "qemu", 100, "snapshot", snapname=name)
+        with self.assertRaisesRegex(TaskError, "only to the newest snapshot; first delete two"):
+            do("post", "qemu", 100, "snapshot", "one", "rollback")
+        self.assertEqual(do("get", "qemu", 100, "status", "current")["status"], "running")
+
+    def test_wrong_settings_add_no_storage(self) -> None:
+        for cause, settings in (("lacks the plugin", {"type": "plugin", "plugin": "none"}),
+                                ("does not exist", {"type": "plugin", "plugin": "loop", "path": "/srv/none"}),
+                                ("cannot reach 127.0.0.1 on port 2049", {"type": "nfs", "server": "127.0.0.1", "export": "/a",
+                                                                         "path": f"{env.folder}/nfs"}),
+                                ("cannot share a volume group", {"type": "lvm", "vgname": "san", "shared": 1})):
+            with self.assertRaisesRegex(ApiError, cause):
+                rest.post("/storage", storage="wrong", **settings)
+        self.assertEqual(os.listdir(f"{env.folder}/nfs"), [])
+
+
+class Rbd(Devices, unittest.TestCase):
+    STORAGE = "ceph"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        rest.post("/storage", storage="ceph", content="images,rootdir", **ceph.add_pool("vms"))
+
+    def test_the_driver_conforms(self) -> None:
+        os.makedirs(f"{env.folder}/driver/storage-worker")
+        env.run(CONFORMANCE, "--type=rbd", f"--credential={ceph.folder}/keyring",
+                f"{BUILD}/bin/atoll-storage-driver {env.folder}/driver {env.folder}/driver", "pool=vms",
+                f"monhost={ceph.monhost}", timeout=300)
+
+    def test_the_key_stays_secret(self) -> None:
+        key = ceph.run("ceph-authtool", f"{ceph.folder}/keyring", "--print-key").strip()
+        do("post", "qemu", vmid=100, memory=32, scsi0="ceph:0.001", ide2="ceph:cloudinit", start=1)
+        processes = env.run("ps", "-eww", "-o", "args").stdout
+        self.assertIn('"driver":"rbd"', processes)
+        shown = [processes, str(rest.get("/storage")), str(rest.get("/storage/ceph")),
+                 *(env.log_text(name) for name in ("storage-agent", "storage-worker", "compute-agent", "api-gateway"))]
+        self.assertNotIn(key, "".join(shown))
+        with self.assertRaisesRegex(ApiError, "the keyring has no key for client.other"):
+            rest.post("/storage", storage="wrong", type="rbd", pool="vms", username="other", **ceph.login())
+
+    def test_a_namespace_has_its_own_volumes(self) -> None:
+        ceph.run("rbd", "namespace", "create", "vms/tenant")
+        rest.post("/storage", storage="tenant", type="rbd", pool="vms", namespace="tenant", **ceph.login())
+        self.addCleanup(rest.delete, "/storage/tenant")
+        do("post", "qemu", vmid=100, memory=32, scsi0="tenant:0.001", start=1)
+        self.assertEqual((volumes("ceph"), ceph.run("rbd", "ls", "vms/tenant").split()), ([], ["vm-100-disk-0"]))
+        remove_guests()
+
+    def test_a_cluster_without_monitors_disturbs_no_other_storage(self) -> None:
+        def status() -> dict[str, Any]:
+            return {row["storage"]: row for row in do("get", "storage")}
+        ceph.pause_monitor(True)
+        self.addCleanup(wait_for, "Ceph", 90, lambda: status()["ceph"]["active"], 0.5)
+        self.addCleanup(ceph.pause_monitor, False)
+        wait_for("the failure", 90, lambda: not status()["ceph"]["active"], 0.5)
+        self.assertIn("no Ceph monitor answers", status()["ceph"]["reason"])
+        began = time.monotonic()
+        for _ in range(5):
+            self.assertTrue(status()["local"]["active"])
+        do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
+        do("delete", "qemu", 100)
+        self.assertLess(time.monotonic() - began, 6)  # one attempt to connect takes that long
+
+
+class Mounted(unittest.TestCase):
+    def test_cephfs_holds_backups(self) -> None:
+        path = f"{env.folder}/mnt/cephfs"
+        rest.post("/storage", storage="files", content="backup,iso", path=path, **ceph.add_file_system())
+        self.addCleanup(env.run, "umount", path)
+        self.addCleanup(rest.delete, "/storage/files")
+        self.addCleanup(remove_guests)
+        do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
+        do("post", "vzdump", vmid=100, storage="files")
+        do("post", "qemu", vmid=101, archive=volumes("files")[0], storage="local")
+        self.assertEqual(os.listdir(path), [], "the folder below the mount was written")
+
+    def start_gluster(self) -> str:
+        """glusterd refuses a loopback address."""
+        for folder in ("/var/lib/glusterd", "/var/log/glusterfs"):
+            env.run("mount", "-t", "tmpfs", "none", folder)
+        env.run("glusterd", "--pid-file", f"{env.folder}/glusterd.pid")
+        wait_for("glusterd", 60, lambda: env.run("gluster", "volume", "list", check=False).returncode == 0, 0.2)
+        env.run("gluster", "--mode=script", "volume", "create", "disks", f"{env.node.address}:{env.folder}/brick", "force")
+        env.run("gluster", "volume", "start", "disks")
+        return str(env.node.address)
+
+    def test_glusterfs_runs_a_vm_and_may_hang(self) -> None:
+        server, path = self.start_gluster(), f"{env.folder}/mnt/gluster"
+        self.assertEqual(do("get", "scan", "glusterfs", server=server), [{"volname": "disks"}])
+        rest.post("/storage", storage="gluster", type="glusterfs", server=server, volume="disks", path=path, format="qcow2")
+        self.addCleanup(rest.delete, "/storage/gluster")
+        do("post", "qemu", vmid=100, memory=32, scsi0="gluster:0.001", start=1)
+        do("post", "qemu", 100, "snapshot", snapname="one")
+        do("post", "qemu", 100, "clone", newid=101, snapname="one", full=1)
+        remove_guests()
+        client = env.run("pgrep", "-x", "glusterfs").stdout.split()
+        env.run("kill", "-STOP", *client)
+        try:
+            wait_for("the failure", 90, lambda: not do("get", "storage", "gluster", "status")["active"], 0.5)
+            do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
+            do("delete", "qemu", 100)
+            with self.assertRaisesRegex(ApiError, "storage 'gluster' is not active"):
+                volumes("gluster")
+        finally:
+            env.run("kill", "-KILL", *client)
+        wait_for("a new mount", 90, lambda: do("get", "storage", "gluster", "status")["active"], 0.5)
+        self.assertEqual((volumes("gluster"), os.listdir(path)), ([], []))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,92 @@
+"""The kinds of storage on which a life can run. A new storage type adds a class here."""
+import contextlib
+import os
+from typing import Any
+
+from support.ceph import Ceph
+from support.plugins import install_plugins
+from support.testbed import Testbed
+
+STORAGES = ("one", "two")
+
+
+class Folders:
+    """Two local dir storages."""
+    is_shared = False
+
+    def __init__(self, testbed: Testbed, pool: str, clean_up: contextlib.ExitStack) -> None:
+        self.testbed, self.pool, self.clean_up = testbed, pool, clean_up
+
+    def settings(self, name: str) -> dict[str, Any]:
+        return {"type": "dir", "path": f"/srv/{name}"}
+
+    def has_files(self, _name: str) -> bool:
+        """A storage with files has qcow2 and replication, and does not round sizes."""
+        return True
+
+    def export(self, node: int, volid: str, target: str) -> None:
+        """Writes the content of the volume to a raw file."""
+        volume = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{volid.split(':')[0]}/content/{volid.replace('/', '%2F')}")
+        self.testbed.exec(node, "qemu-img", "convert", "-U", "-f", volume["format"], "-O", "raw", volume["path"], target)
+
+
+class SharedFolders(Folders):
+    is_shared = True
+
+    def settings(self, name: str) -> dict[str, Any]:
+        return {"type": "dir", "path": os.path.join(self.pool, name), "shared": 1}
+
+
+class Strict(Folders):
+    """Two local storages of tests/support/strict_plugin.py."""
+
+    def settings(self, name: str) -> dict[str, Any]:
+        for node in self.testbed.numbers():
+            install_plugins(self.testbed.node(node).state_dir)
+            self.testbed.exec(node, "mkdir", "-p", f"/srv/{name}")
+        return {"type": "plugin", "plugin": "strict", "path": f"/srv/{name}"}
+
+    def has_files(self, _name: str) -> bool:
+        return False
+
+    def export(self, node: int, volid: str, target: str) -> None:
+        storage, name = volid.split(":")
+        self.testbed.exec(node, "cp", f"/srv/{storage}/{name}/data", target)
+
+
+class Mixed(Strict):
+    """A strict storage and a dir storage, so that each move changes the family."""
+
+    def settings(self, name: str) -> dict[str, Any]:
+        return (Folders if self.has_files(name) else Strict).settings(self, name)
+
+    def has_files(self, name: str) -> bool:
+        return name == "two"
+
+    def export(self, node: int, volid: str, target: str) -> None:
+        (Folders if self.has_files(volid.split(":")[0]) else Strict).export(self, node, volid, target)
+
+
+class Rbd(Folders):
+    """Two pools of a Ceph cluster on the third node, which has no guests."""
+    is_shared = True
+
+    def __init__(self, testbed: Testbed, pool: str, clean_up: contextlib.ExitStack) -> None:
+        super().__init__(testbed, pool, clean_up)
+        self.ceph = Ceph(testbed.node(3), testbed.address(3))
+        clean_up.callback(self.ceph.down)
+        self.ceph.up()
+
+    def settings(self, name: str) -> dict[str, Any]:
+        return dict(self.ceph.add_pool(name))
+
+    def has_files(self, _name: str) -> bool:
+        return False
+
+    def export(self, _node: int, volid: str, target: str) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(target)
+        self.ceph.run("rbd", "export", "--no-progress", f"{volid.split(':')[0]}/{volid.replace(':', '/').split('/')[-1]}", target)
+
+
+KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "rbd": Rbd}
