@@ -151,7 +151,7 @@ static enum atl_code check_folders(struct storage_job *job, const struct storage
                                    const Atoll__Storage__V1__Config *set, const char *removed)
 {
     static const char *const modify[] = {"Sys.Modify", NULL};
-    static const char *const names[] = {"path", "content-dirs", "options", "plugin", "vgname"};
+    static const char *const names[] = {"path", "content-dirs", "options", "program", "vgname"};
     struct atl_error cause = {0};
     if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
                                &cause) == ATL_OK)

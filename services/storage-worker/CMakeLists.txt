@@ -5,4 +5,7 @@ atl_service(storage-worker main.c)
 atl_service(storage-driver drivers/main.c drivers/call.c drivers/plugin.c drivers/mount.c drivers/mount_types.c
   drivers/lvm.c drivers/lvm_thick.c drivers/lvm_thin.c drivers/ceph.c drivers/rbd.c drivers/rbd_list.c drivers/rbd_export.c
   LIBS storage_worker_core PkgConfig::JSONC)
+if(ATL_SANITIZE) # AddressSanitizer needs the C++ library before librados is loaded
+  target_link_options(atoll-storage-driver PRIVATE -Wl,--push-state,--no-as-needed,-l:libstdc++.so.6,--pop-state)
+endif()
 add_subdirectory(tests)

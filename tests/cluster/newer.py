@@ -41,6 +41,7 @@ def copy_tree():
     """Copies tracked files and new files that git does not ignore. Keeps their times, so that rebuilds are incremental."""
     listing = subprocess.run(["git", "-C", TOP, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], check=True,
                              capture_output=True, text=True).stdout
+    shutil.rmtree(SOURCE, ignore_errors=True)  # a header that has left the tree could hide another one
     for name in filter(None, listing.split("\0")):
         source, target = os.path.join(TOP, name), os.path.join(SOURCE, name)
         if os.path.isfile(source):

@@ -70,11 +70,14 @@ class Devices:
         return str(status.get("out-data", "")).strip()
 
     def in_ct(self, vmid: int, script: str) -> str:
-        return env.atoll("ct", "exec", str(vmid), "--", "/bin/sh", "-c", script).stdout.strip()
+        return env.run("env", f"ATOLL_RUN_DIR={env.node.run_dir}", f"{BUILD}/bin/atoll", "ct", "exec", str(vmid), "--",
+                       "/bin/sh", "-c", script).stdout.strip()
 
     def back_up(self, vmid: int) -> str:
         do("post", "vzdump", vmid=vmid, storage="archives", mode="snapshot")
-        return str(max(row["volid"] for row in do("get", "storage", "archives", "content", vmid=vmid)))
+        volid, = volumes("archives")
+        self.case.addCleanup(do, "delete", "storage", "archives", "content", volid.replace("/", "%2F"))
+        return volid
 
     def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
         store = self.STORAGE
@@ -140,7 +143,7 @@ class Plugin(Devices, unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.plugins, cls.folder = install_plugins(env.node.state_dir), Path(env.folder, "strict")
         cls.folder.mkdir()
-        rest.post("/storage", storage="strict", type="plugin", plugin="strict", path=str(cls.folder))
+        rest.post("/storage", storage="strict", type="plugin", program="strict", path=str(cls.folder))
 
     def test_both_plugins_conform(self) -> None:
         for name in ("loop", "strict"):
@@ -164,8 +167,8 @@ class Plugin(Devices, unittest.TestCase):
         self.assertEqual(do("get", "qemu", 100, "status", "current")["status"], "running")
 
     def test_wrong_settings_add_no_storage(self) -> None:
-        for cause, settings in (("lacks the plugin", {"type": "plugin", "plugin": "none"}),
-                                ("does not exist", {"type": "plugin", "plugin": "loop", "path": "/srv/none"}),
+        for cause, settings in (("lacks the plugin", {"type": "plugin", "program": "none"}),
+                                ("does not exist", {"type": "plugin", "program": "loop", "path": "/srv/none"}),
                                 ("cannot reach 127.0.0.1 on port 2049", {"type": "nfs", "server": "127.0.0.1", "export": "/a",
                                                                          "path": f"{env.folder}/nfs"}),
                                 ("cannot share a volume group", {"type": "lvm", "vgname": "san", "shared": 1})):

@@ -121,6 +121,7 @@ LONG = {
     "lab.lab_ha": LongTest(900),
     "lab.lab_purge": LongTest(900),
     "lab.lab_quickstart": LongTest(600),
+    "lab.lab_storage": LongTest(1100),
 }
 BENCH_S = 120  # of a benchmark that LONG does not name
 

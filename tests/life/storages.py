@@ -44,7 +44,7 @@ class Strict(Folders):
         for node in self.testbed.numbers():
             install_plugins(self.testbed.node(node).state_dir)
             self.testbed.exec(node, "mkdir", "-p", f"/srv/{name}")
-        return {"type": "plugin", "plugin": "strict", "path": f"/srv/{name}"}
+        return {"type": "plugin", "program": "strict", "path": f"/srv/{name}"}
 
     def has_files(self, _name: str) -> bool:
         return False

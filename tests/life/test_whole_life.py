@@ -7,11 +7,13 @@ import argparse
 import contextlib
 import os
 import random
+import re
 import shutil
 import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 import support_path  # noqa: F401
@@ -136,6 +138,13 @@ def set_up(testbed: Testbed, pool: str, kind: str, clean_up: contextlib.ExitStac
     return storages
 
 
+def print_qemu_errors(testbed: Testbed) -> None:
+    for node in testbed.numbers():
+        for log in Path(testbed.node(node).run_dir).glob("private/libvirt/var/log/libvirt/qemu/*.log"):
+            for line in re.findall(r".*(?:qemu-system-x86_64: |qemu: ).*", log.read_text(errors="replace"))[-5:]:
+                print(f"n{node} {log.name}: {line}")
+
+
 def run(storages: Folders, options: argparse.Namespace) -> int:
     failures = 0
     for kind, seed in lives(options):
@@ -147,6 +156,7 @@ def run(storages: Folders, options: argparse.Namespace) -> int:
             continue
         failures += 1
         print(f"step {failure[0]}: {failure[1]}")
+        print_qemu_errors(storages.testbed)
         print(f"repeat it with --storage {options.storage} --kind {kind} --seed {seed}", flush=True)
         for planned in shrink(world, plan(seed)[:failure[0]], options.shrink):
             print("   ", planned.operation, f"({planned.fault})" if planned.fault else "")

@@ -168,7 +168,8 @@ class VmWorld(World):
         return life
 
     def write(self, life: Life, write: Write) -> None:
-        verb = {"data": f"write -P {write.value}", "zero": "write -z", "trim": "discard"}[write.kind]
+        zero = "write -P 0" if self.has_iothread else "write -z"  # with an iothread, this monitor command aborts QEMU 7.2
+        verb = {"data": f"write -P {write.value}", "zero": zero, "trim": "discard"}[write.kind]
         for command in (f"{verb} {write.block * BLOCK} {write.count * BLOCK}", "flush"):
             self.rest(life).post(self.path(life, "monitor"), command=f'qemu-io -d ua-{write.disk} "{command}"')
 

@@ -14,10 +14,11 @@ from typing import Any
 from .debian import bootstrap, packages_of, remove, run
 from .paths import TOP
 
-FULL, EMPTY = "lab", "lab-empty"
+FULL, EMPTY, STORAGE = "lab", "lab-empty", "lab-storage"
 SYSTEM = ["systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "zstd", "linux-image-amd64", "qemu-guest-agent",
           "apparmor", "ifupdown", "procps"]
 FOR_TESTS = ["iputils-ping", "ovmf", "quota"]
+FOR_STORAGE = ["lvm2", "thin-provisioning-tools", "nfs-kernel-server", "samba", "smbclient", "cifs-utils"]
 DISK_GIB = 6
 OFF = ["apt-daily.timer", "apt-daily-upgrade.timer", "e2scrub_reap.service", "e2scrub_all.timer", "fstrim.timer",
        "systemd-networkd-wait-online.service", "lxc-net.service", "dpkg-db-backup.timer"]
@@ -95,7 +96,8 @@ def contents(deb: str, kind: str, release: int) -> tuple[list[str], list[str]]:
     """The packages that are installed in an image, and those in apt's cache."""
     if kind == EMPTY:
         return SYSTEM, packages(deb, "Depends")
-    return sorted({*packages(deb, "Depends", "Recommends"), *SYSTEM, *packages_of(release, "guest", "witness"), *FOR_TESTS}), []
+    extra = FOR_STORAGE if kind == STORAGE else FOR_TESTS
+    return sorted({*packages(deb, "Depends", "Recommends"), *SYSTEM, *packages_of(release, "guest", "witness"), *extra}), []
 
 
 def ready(deb: str, kind: str, release: int, log: Callable[[str], None] = print) -> None:

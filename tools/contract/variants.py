@@ -23,7 +23,7 @@ STORAGES = {
     "lvmthin": [*ANY, "vgname", "thinpool"],
     "lvm": [*ANY, *"vgname saferemove saferemove-stepsize tagged_only".split()],
     "pbs": PBS_SETTINGS,
-    "plugin": [*ANY, *"plugin shared path server port pool username password options".split()],
+    "plugin": [*ANY, *"program shared path server port pool username password options".split()],
 }
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]
 RULES = {"node-affinity": [*RULE_SETTINGS, "nodes", "strict"], "resource-affinity": [*RULE_SETTINGS, "affinity"]}

@@ -208,7 +208,7 @@ def answer(kind: type[Plugin], request: Json) -> Json:
 
 
 def main(kind: type[Plugin] = Plugin) -> None:
-    """A copy can take long, so the verbs that copy report progress meanwhile."""
+    """A copy can take long, so the verbs that write data report progress meanwhile."""
     request, replies = json.loads(sys.stdin.readline()), []
     thread = threading.Thread(target=lambda: replies.append(answer(kind, request)))
     thread.start()
@@ -216,7 +216,7 @@ def main(kind: type[Plugin] = Plugin) -> None:
         thread.join(2)
         if not thread.is_alive():
             break
-        if request["verb"] in ("snapshot", "rollback", "clone"):
+        if request["verb"] in ("create", "snapshot", "rollback", "clone"):
             print(json.dumps({"progress": 0}), flush=True)
     print(json.dumps(replies[0]), flush=True)
 

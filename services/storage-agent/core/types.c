@@ -77,8 +77,8 @@ static const struct storage_type types[] = {
      KEYS(ANY_KEYS, "monhost", "pool", "data-pool", "namespace", "username", "keyring", "krbd"), none_fixed,
      STORAGE_DEVICES},
     {"plugin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "plugin", "path", "server", "port", "pool", "username", "password", "options"),
-     KEYS("plugin"), STORAGE_DEVICES},
+     KEYS(ANY_KEYS, "program", "path", "server", "port", "pool", "username", "password", "options"),
+     KEYS("program"), STORAGE_DEVICES},
     {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, pbs_keys,
      pbs_fixed, STORAGE_DIRECT},
     /* These have no driver. */

@@ -66,7 +66,7 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
                  {"volume", request->volume, (needs & VOLUME) != 0},
                  {"snapshot", request->snapshot, (needs & SNAPSHOT) != 0},
                  {"to", request->to, (needs & TO) != 0},
-                 {"plugin", settings->plugin, false},
+                 {"program", settings->program, false},
                  {"vgname", settings->vgname, false},
                  {"thinpool", settings->thinpool, false}};
     for (size_t i = 0; i < ATL_COUNT(names); i++)

@@ -113,7 +113,8 @@ enum atl_code worker_mount_status(struct worker_call *call, const struct worker_
         return code;
     if (statvfs(path, &space) != 0) {
         const int error = errno;
-        if (error == ESTALE || error == ENOTCONN) /* it never recovers; the next request mounts it again */
+        /* Such a mount never recovers. The next request mounts it again. */
+        if (error == ESTALE || error == ENOTCONN || error == ECONNABORTED)
             (void)umount2(path, 0);
         return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", path, strerror(error));
     }

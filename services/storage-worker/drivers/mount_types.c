@@ -7,6 +7,7 @@
 #include "drivers/mount.h"
 
 #define SCAN_TIMEOUT (15 * ATL_SECOND)
+#define CEPH_FUSE    "/usr/bin/ceph-fuse"
 
 static const char *in_brackets(const struct worker_call *call, const char *server)
 {
@@ -206,21 +207,26 @@ static enum atl_code mount_ceph_fuse(struct worker_call *call, const struct work
                                      const char *key_file, struct atl_error *err)
 {
     struct atl_arena *arena = call->arena;
-    const char *argv[12] = {"ceph-fuse",
+    if (access(CEPH_FUSE, X_OK) != 0)
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "this node lacks ceph-fuse; install the Debian package ceph-fuse");
+    const char *argv[14] = {"setsid", /* the daemon would end with the process group of its starter */
+                            "--wait",
+                            CEPH_FUSE,
                             atl_arena_format(arena, "--conf=%s", ceph->conf),
                             atl_arena_format(arena, "--id=%s", ceph->user),
                             atl_arena_format(arena, "--client_mountpoint=%s", cephfs_folder(call)),
                             "--client_mount_timeout=10",
                             "--admin_socket=",
                             call->settings->path};
-    size_t count = 7;
+    size_t count = 9;
     if (ceph->monitors != NULL)
         argv[count++] = atl_arena_format(arena, "--mon_host=%s", ceph->monitors);
     if (key_file != NULL)
         argv[count++] = atl_arena_format(arena, "--keyfile=%s", key_file);
     if (call->settings->fs_name != NULL)
         argv[count] = atl_arena_format(arena, "--client_fs=%s", call->settings->fs_name);
-    return run_mount(call, argv, "ceph-fuse", err);
+    return run_mount(call, argv, "util-linux", err);
 }
 
 static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *err)

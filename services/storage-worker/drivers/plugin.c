@@ -75,8 +75,8 @@ static void on_end(const struct atl_process_end *end, void *user)
 
 enum atl_code worker_call_plugin(struct worker_call *call, struct atl_error *err)
 {
-    const char *name = call->settings->plugin;
-    if (worker_require(name, "plugin", err) != ATL_OK)
+    const char *name = call->settings->program;
+    if (worker_require(name, "program", err) != ATL_OK)
         return ATL_E_INVALID;
     const char *path = atl_arena_format(call->arena, "%s/plugins/%s", call->state_dir, name);
     if (access(path, X_OK) != 0)

@@ -25,7 +25,7 @@ static void names_never_become_options_or_paths(void **state)
     assert_int_equal(read_request("\"verb\":\"remove\",\"volume\":\"vm-100-disk-0\""), ATL_OK);
     assert_int_equal(read_request("\"verb\":\"remove\""), ATL_E_INVALID);
     assert_int_equal(read_request("\"verb\":\"remove\",\"volume\":\"--all\""), ATL_E_INVALID);
-    assert_int_equal(read_request("\"verb\":\"status\",\"settings\":{\"plugin\":\"../sh\"}"), ATL_E_INVALID);
+    assert_int_equal(read_request("\"verb\":\"status\",\"settings\":{\"program\":\"../sh\"}"), ATL_E_INVALID);
     assert_int_equal(read_request("\"verb\":\"status\",\"settings\":{\"server\":\"-o\"}"), ATL_E_INVALID);
     assert_int_equal(read_request("\"verb\":\"format\""), ATL_E_UNIMPLEMENTED);
 }

@@ -2,13 +2,15 @@
 import { figuresOf } from '../app/resources';
 import { may } from '../app/rights';
 import { query, setQuery } from '../app/router';
+import { useCall } from '../app/use-api';
 import { History } from '../charts/history';
 import type { Resource } from '../core/resource';
 import { splitList } from '../core/schema';
 import { share } from '../core/units';
 import { CONTENT_TYPES } from '../forms/choices';
-import { labelOf } from '../forms/schema';
+import { labelOf, wordFor } from '../forms/schema';
 import { StateIcon } from '../ui/icon';
+import { Note } from '../ui/note';
 import { Card, Empty, Facts, Head, Meter, Table, Tabs, type Column } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatBytes } from '../words/format';
@@ -34,8 +36,14 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
         <a href={`/storage?edit=${encodeURIComponent(storage.name)}`}>{common('edit')}</a>
     );
     const content = splitList(storage.content ?? '').map(forms.known);
+    const where = { node: storage.node, storage: storage.name };
+    const { data: status } = useCall('GET /nodes/{node}/storage/{storage}/status', where, 10000);
+    const can = (flag: unknown) => (status?.active ? common(flag ? 'yes' : 'no') : '');
     return (
         <div class="page">
+            {[status?.reason, ...(status?.warnings ?? [])].map(
+                (text) => text && <Note key={text} text={text} />,
+            )}
             <div class="cards">
                 <Card title={t('usage')}>
                     <Table label={t('usage')} columns={columns} rows={copies} />
@@ -43,14 +51,16 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
                 <Card title={t('configuration')} action={edit}>
                     <Facts
                         facts={[
-                            [common('type'), storage.plugintype],
+                            [common('type'), wordFor('type', storage.plugintype ?? '')],
                             [labelOf('content'), content.join(', ')],
                             [labelOf('shared'), common(storage.shared ? 'yes' : 'no')],
+                            [labelOf('snapshots'), can(status?.snapshots)],
+                            [labelOf('clones'), can(status?.clones)],
                         ]}
                     />
                 </Card>
             </div>
-            <History kind="storage" of={{ node: storage.node, storage: storage.name }} />
+            <History kind="storage" of={where} />
         </div>
     );
 }

@@ -7,8 +7,42 @@ import { Section } from '../forms/section';
 import { t as backups } from '../words/backups';
 import { t } from '../words/sections';
 import { StorageKeys } from './storage-key';
+import { scanNotes, scanSuggestions } from './storage-scan';
 
-const SERVER = ['server', 'datastore', 'username', 'password', 'fingerprint', 'encryption-key'];
+/** What leads to the data. The form shows only the inputs that the chosen type has. */
+const WHERE = [
+    ...[
+        'program',
+        'server',
+        'datastore',
+        'monhost',
+        'pool',
+        'username',
+        'password',
+        'keyring',
+        'export',
+        'share',
+    ],
+    ...['volume', 'vgname', 'thinpool', 'fingerprint', 'encryption-key'],
+];
+const FIXED = ['path', 'datastore', 'export', 'share', 'volume', 'vgname', 'thinpool', 'program'];
+const MOUNTED = ['nfs', 'cifs', 'glusterfs'];
+
+function proposeContent(type: string): string {
+    if (type === 'cephfs') return 'backup,iso,vztmpl';
+    const hasFiles = type === 'dir' || MOUNTED.includes(type);
+    if (hasFiles && query.value.get('for') === 'backup') return 'backup';
+    return type === 'glusterfs' ? 'images' : 'images,rootdir';
+}
+
+function propose({ type = 'dir' }: Values): Values {
+    if (type === 'pbs') return { content: 'backup', 'encryption-key': 'autogen' };
+    return {
+        type: 'dir',
+        content: proposeContent(type || 'dir'),
+        ...(MOUNTED.includes(type) && { format: 'qcow2' }),
+    };
+}
 
 function showKeyOfNewStorage(_: unknown, params: Values): void {
     openPanel(params['encryption-key'] ? { action: 'key', for: params.storage } : {});
@@ -21,26 +55,28 @@ export default function Storages() {
             api="/storage"
             id="storage"
             columns={['storage', 'type', 'content', 'path', 'nodes', 'shared', 'disable']}
-            first={['storage', 'type', 'path', ...SERVER, 'content', 'nodes', 'shared', 'disable']}
+            first={['storage', 'type', ...WHERE, 'path', 'content', 'nodes', 'shared', 'disable']}
             link={(row) => `/storage/${encodeURIComponent(toText(row.storage))}`}
             needs={['/storage', 'Datastore.Allocate']}
             empty={t('noStorages')}
             add={{
-                initial: ({ type }): Values =>
-                    type === 'pbs'
-                        ? { content: 'backup', 'encryption-key': 'autogen' }
-                        : {
-                              type: 'dir',
-                              content: query.value.get('for') === 'backup' ? 'backup' : 'images,rootdir',
-                          },
-                first: ['storage', 'type', 'path', ...SERVER, 'content', 'nodes', 'shared'],
+                initial: propose,
+                first: ['storage', 'type', ...WHERE, 'path', 'content', 'nodes', 'shared'],
+                notes: scanNotes,
                 labels: { storage: labelOf('name'), path: wordFor('type', 'dir') },
-                suggestions: { 'encryption-key': [{ value: 'autogen', label: backups('newKey') }] },
-                effective: { 'encryption-key': backups('noKey') },
+                suggestions: (values) => ({
+                    'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
+                    pool: [], // not a pool of guests
+                    ...scanSuggestions(values),
+                }),
+                effective: ({ type, storage }) => ({
+                    'encryption-key': backups('noKey'),
+                    path: [...MOUNTED, 'cephfs'].includes(type) && storage ? `/mnt/pve/${storage}` : '',
+                }),
                 help: { storage: '', path: '', 'encryption-key': backups('keyHelp') },
                 onDone: showKeyOfNewStorage,
             }}
-            edit={() => ({ hide: ['path', 'datastore'] })}
+            edit={(row) => ({ hide: MOUNTED.includes(toText(row.type)) ? [...FIXED, 'server'] : FIXED })}
             actions={[
                 {
                     name: 'key',

@@ -180,7 +180,9 @@ export const valueWords: Record<string, Record<string, string[]>> = {
     },
     timezone: { '': ['That of the template', '템플릿의 설정'], host: ['That of the node', '노드의 설정'] },
     type: {
-        dir: ['Folder', '폴더'], pbs: ['Backup server', '백업 서버'],
+        dir: ['Folder', '폴더'], pbs: ['Backup server', '백업 서버'], nfs: ['NFS'], cifs: ['SMB/CIFS'],
+        glusterfs: ['GlusterFS'], cephfs: ['CephFS'], rbd: ['Ceph RBD'], lvm: ['LVM'], lvmthin: ['LVM-thin'],
+        plugin: ['Plugin', '플러그인'],
         'node-affinity': ['Tie guests to nodes', '게스트를 노드에 고정'],
         'resource-affinity': ['Keep guests together or apart', '게스트를 함께 또는 따로 배치'],
         influxdb: ['InfluxDB'], graphite: ['Graphite'], qemu: ['Virtual machine', '가상 머신'],

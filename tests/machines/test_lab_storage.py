@@ -1,0 +1,135 @@
+#!/usr/bin/python3
+"""The storage types that need a kernel with modules: LVM, LVM-thin, NFS and CIFS. The machine is its own file server."""
+import os
+import unittest
+from typing import Any, cast
+
+import support_path  # noqa: F401
+from support import lab_image
+from support.deploy import guests
+from support.lab import Lab
+from support.rest import ApiError
+from support.skips import require_root
+from support.wait import wait_for
+
+PASSWORD = "a, b=c"
+SERVERS = f"""set -e
+truncate -s 600M /srv/disk; vgcreate data $(losetup -f --show /srv/disk); lvcreate -L 300M -T data/pool
+mkdir -p /srv/nfs /srv/smb; echo '/srv/nfs 127.0.0.1(rw,no_root_squash,no_subtree_check)' >/etc/exports; exportfs -ra
+useradd smb; chown smb /srv/smb; printf '%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -sa smb
+printf '[files]\\npath = /srv/smb\\nread only = no\\n' >>/etc/samba/smb.conf; systemctl restart smbd
+atoll storage upload local --content vztmpl --filename /share/{os.path.basename(guests.TEMPLATE)}
+head -c 3M /dev/urandom >/srv/data.raw; atoll storage upload local --content import --filename /srv/data.raw
+"""
+
+
+class StorageLab(Lab):
+    IMAGE = lab_image.STORAGE
+
+
+lab = cast(Lab, None)
+
+
+def setUpModule() -> None:
+    global lab
+    lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
+    unittest.addModuleCleanup(lab.down)
+    lab.up(1)
+    shell(SERVERS)
+
+
+def shell(command: str) -> str:
+    return str(lab.machine(1).run(command, timeout=300)).strip()
+
+
+def do(verb: str, path: str, /, **params: Any) -> Any:
+    rest = lab.rest(lab.machine(1))
+    answer = getattr(rest, verb)(path if path.startswith("/") else f"/nodes/l1/{path}", **params)
+    return rest.wait(answer, 400) if str(answer).startswith("UPID:") else answer
+
+
+class Types(unittest.TestCase):
+    def add(self, name: str, **settings: Any) -> None:
+        do("post", "/storage", storage=name, **{"content": "images,rootdir", **settings})
+        self.addCleanup(self.remove, name)
+
+    def remove(self, name: str) -> None:
+        for row in sorted(do("get", "/cluster/resources", type="vm"), key=lambda row: -row["vmid"]):
+            if do("get", f"{row['id']}/status/current")["status"] == "running":
+                do("post", f"{row['id']}/status/stop")
+            do("delete", row["id"])
+        left = do("get", f"storage/{name}/content")
+        do("delete", f"/storage/{name}")
+        self.assertEqual(left, [])
+
+    def check_vm(self, storage: str, has_snapshots: bool) -> None:
+        """The disk of VM 101 has passed through an import, a template and a clone."""
+        do("post", "qemu", vmid=100, memory=32, scsi0=f"{storage}:0,import-from=local:import/data.raw")
+        do("post", "qemu/100/template")
+        do("post", "qemu/100/clone", newid=101, full=int(not has_snapshots))
+        do("post", "qemu/101/status/start")
+        if has_snapshots:
+            do("post", "qemu/101/snapshot", snapname="one")
+        do("put", "qemu/101/resize", disk="scsi0", size="16M")
+        shell("systemctl restart atoll-storage-worker atoll-storage-agent")
+        if has_snapshots:
+            do("post", "qemu/101/snapshot/one/rollback")
+            do("delete", "qemu/101/snapshot/one")
+        else:
+            with self.assertRaisesRegex(Exception, "snapshot"):
+                do("post", "qemu/101/snapshot", snapname="one")
+            do("post", "qemu/101/status/stop")
+        do("post", "qemu/101/move_disk", disk="scsi0", storage="local", format="raw", delete=1)
+        shell("cmp -n 3M /srv/data.raw /var/lib/atoll/local/images/101/*.raw")
+
+    def check_ct(self, storage: str, has_snapshots: bool) -> None:
+        do("post", "lxc", vmid=102, ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", rootfs=f"{storage}:0.03",
+           unprivileged=1, start=1)
+        shell("atoll ct exec 102 -- /bin/sh -c 'echo before >/file'")
+        if has_snapshots:
+            do("post", "lxc/102/snapshot", snapname="one")
+            shell("atoll ct exec 102 -- /bin/sh -c 'echo after >/file'")
+            do("post", "lxc/102/snapshot/one/rollback", start=1)
+        do("put", "lxc/102/resize", disk="rootfs", size="64M")
+        self.assertEqual(shell("atoll ct exec 102 -- cat /file"), "before")
+        self.assertGreater(int(shell("atoll ct exec 102 -- df -m /").split()[-5]), 50)
+
+    def test_lvmthin(self) -> None:
+        self.assertEqual(do("get", "scan/lvmthin", vg="data"), [{"lv": "pool"}])
+        self.add("thin", type="lvmthin", vgname="data", thinpool="pool")
+        self.check_vm("thin", True)
+        self.check_ct("thin", True)
+
+    def test_lvm(self) -> None:
+        self.assertEqual([row["vg"] for row in do("get", "scan/lvm")], ["data"])
+        self.add("thick", type="lvm", vgname="data", saferemove=1)
+        self.check_vm("thick", False)
+        self.check_ct("thick", False)
+
+    def test_nfs(self) -> None:
+        self.assertEqual([row["path"] for row in do("get", "scan/nfs", server="127.0.0.1")], ["/srv/nfs"])
+        self.add("nfs", type="nfs", server="127.0.0.1", export="/srv/nfs", format="qcow2")
+        self.check_vm("nfs", True)
+        self.check_ct("nfs", True)
+        self.assertEqual(shell("ls /srv/nfs/images | xargs"), "100 102")
+        shell("systemctl stop nfs-server")
+        try:
+            wait_for("the failure", 120, lambda: not do("get", "storage/nfs/status")["active"], 1)
+            self.assertTrue(do("get", "storage/local/status")["active"])
+        finally:
+            shell("systemctl start nfs-server")
+        wait_for("the server", 240, lambda: do("get", "storage/nfs/status")["active"], 1)
+
+    def test_cifs(self) -> None:
+        login = {"server": "127.0.0.1", "username": "smb", "password": PASSWORD}
+        self.assertIn("files", [row["share"] for row in do("get", "scan/cifs", **login)])
+        with self.assertRaisesRegex(ApiError, "Permission denied"):
+            do("post", "/storage", storage="smb", type="cifs", share="files", **{**login, "password": "wrong"})
+        self.add("smb", type="cifs", share="files", format="qcow2", **login)
+        self.check_vm("smb", True)
+        self.check_ct("smb", False)
+
+
+if __name__ == "__main__":
+    require_root("disk images of the lab")
+    unittest.main(verbosity=2, warnings="ignore")
