@@ -100,7 +100,10 @@ static char *random_string(struct maker *maker, const struct atl_field *field)
         return atl_arena_strdup(maker->arena, field->values[random_below(maker, count)]);
     if (maker->limits.one_line && atl_format_is_list(field->format))
         return random_text(maker, true); /* in a file, a tab between items becomes a space */
-    return random_text(maker, atl_codec_is_list(field) && field->separator != '\0');
+    char *text = random_text(maker, atl_codec_is_list(field) && field->separator != '\0');
+    if (maker->limits.one_line && field->format != NULL && (text[0] == '\'' || text[0] == '"'))
+        text[0] = 'q'; /* in a file, only free text keeps the quotes around it */
+    return text;
 }
 
 static ProtobufCMessage *random_message(struct maker *maker, const struct atl_message *table, int depth);
@@ -231,8 +234,14 @@ static void assert_same(const struct atl_message *table, const ProtobufCMessage 
                 (packed[0].length == 0 || memcmp(packed[0].data, packed[1].data, packed[0].length) == 0);
     atl_buf_done(&packed[0]);
     atl_buf_done(&packed[1]);
-    if (!same)
-        fail_msg("ATL_SEED=%" PRIu64 ": %s changed; its text is: %s", seed_now, table->name, text);
+    if (same)
+        return;
+    for (int i = 0; i < 2; i++) {
+        ATL_BUF_AT_EXIT struct atl_buf json = {0};
+        atl_json_encode(table, messages[i], &json, NULL);
+        (void)fprintf(stderr, "%s: %s\n", i == 0 ? "before" : "after", json.data);
+    }
+    fail_msg("ATL_SEED=%" PRIu64 ": %s changed; its text is: %s", seed_now, table->name, text);
 }
 
 static void fail_with(const struct atl_message *table, const struct atl_errors *errors, const char *text)

@@ -26,7 +26,8 @@ class Folders:
 
     def export(self, node: int, volid: str, target: str) -> None:
         """Writes the content of the volume to a raw file."""
-        volume = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{volid.split(':')[0]}/content/{volid.replace('/', '%2F')}")
+        storage = volid.split(":")[0]
+        volume = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content/{volid.replace('/', '%2F')}")
         self.testbed.exec(node, "qemu-img", "convert", "-U", "-f", volume["format"], "-O", "raw", volume["path"], target)
 
 
@@ -86,7 +87,8 @@ class Rbd(Folders):
     def export(self, _node: int, volid: str, target: str) -> None:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(target)
-        self.ceph.run("rbd", "export", "--no-progress", f"{volid.split(':')[0]}/{volid.replace(':', '/').split('/')[-1]}", target)
+        pool, name = volid.split(":")
+        self.ceph.run("rbd", "export", "--no-progress", f"{pool}/{name.split('/')[-1]}", target)
 
 
 KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "rbd": Rbd}

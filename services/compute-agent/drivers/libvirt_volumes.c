@@ -6,7 +6,6 @@
 #include "drivers/libvirt_volumes.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "core/vm/disk_source.h"
 #include "core/vm/xml.h"

@@ -90,8 +90,7 @@ static void a_storage_that_cannot_be_used_says_why(void **state)
          "storage 'local' does not support content type 'backup'"},
         {"off", "pve1", STORAGE_ISO, ATL_E_STATE, "storage 'off' is disabled"},
         {"share", "pve3", STORAGE_IMAGES, ATL_E_STATE, "storage 'share' is not available on node 'pve3'"},
-        {"share", "pve1", STORAGE_IMAGES, ATL_E_UNIMPLEMENTED,
-         "storage 'share': there is no driver for type 'nfs'"},
+        {"share", "pve1", STORAGE_IMAGES, ATL_OK, ""},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct atl_error err = {0};
@@ -147,7 +146,7 @@ static void a_storage_that_cannot_be_added_is_refused_with_every_parameter_at_fa
     char id[] = "local";
     char fresh[] = "fresh";
     char type[] = "dir";
-    char nfs[] = "nfs";
+    char esxi[] = "esxi";
     char content[] = "images,none";
     char dirs[] = "iso=../up";
     char vgname[] = "vg0";
@@ -158,7 +157,7 @@ static void a_storage_that_cannot_be_added_is_refused_with_every_parameter_at_fa
                      ATL_E_EXISTS);
     assert_string_equal(bench->err.text, "storage ID 'local' already defined");
     request.storage = fresh;
-    request.type = nfs;
+    request.type = esxi;
     assert_int_equal(storage_config_add(&bench->config, &request, &bench->arena, &bench->change),
                      ATL_E_UNIMPLEMENTED);
     request.type = type;

@@ -39,7 +39,10 @@ async function run(scan: Scan, set: (name: string, value: string) => void): Prom
     const keep = (answer: string[] | string) => (answers.value = { ...answers.value, [keyOf(scan)]: answer });
     keep(t('scanning'));
     try {
-        const rows = await request<Record<string, unknown>[]>(`GET /nodes/{node}/scan/${scan.kind}`, scan.params);
+        const rows = await request<Record<string, unknown>[]>(
+            `GET /nodes/{node}/scan/${scan.kind}`,
+            scan.params,
+        );
         keep(rows.length > 0 ? rows.map((row) => toText(row[scan.column])) : t('scanEmpty'));
         if (rows.length === 1) set(scan.input, toText(rows[0][scan.column]));
     } catch (error) {

@@ -1,6 +1,6 @@
 // The storages of the cluster.
 import { query } from '../app/router';
-import { toText, type Values } from '../core/schema';
+import { splitList, toText, type Values } from '../core/schema';
 import { openPanel } from '../forms/panel';
 import { labelOf, wordFor } from '../forms/schema';
 import { Section } from '../forms/section';
@@ -10,21 +10,10 @@ import { StorageKeys } from './storage-key';
 import { scanNotes, scanSuggestions } from './storage-scan';
 
 /** What leads to the data. The form shows only the inputs that the chosen type has. */
-const WHERE = [
-    ...[
-        'program',
-        'server',
-        'datastore',
-        'monhost',
-        'pool',
-        'username',
-        'password',
-        'keyring',
-        'export',
-        'share',
-    ],
-    ...['volume', 'vgname', 'thinpool', 'fingerprint', 'encryption-key'],
-];
+const WHERE = splitList(
+    'program server datastore monhost pool username password keyring export share volume vgname thinpool ' +
+        'fingerprint encryption-key',
+);
 const FIXED = ['path', 'datastore', 'export', 'share', 'volume', 'vgname', 'thinpool', 'program'];
 const MOUNTED = ['nfs', 'cifs', 'glusterfs'];
 
