@@ -341,13 +341,24 @@ static enum atl_code libvirt_stop(void *self, uint32_t vmid, struct atl_error *e
     return control_guest(self, vmid, DESTROY, "stop failed", err);
 }
 
+static bool has_network_disk(struct libvirt *libvirt, uint32_t vmid)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
+    ATL_FREE_AT_EXIT char *xml =
+        find_domain(libvirt, vmid, &domain, NULL) == ATL_OK ? virDomainGetXMLDesc(domain, 0) : NULL;
+    return xml != NULL && strstr(xml, "<disk type='network'") != NULL;
+}
+
 /*
  * Kills QEMU directly, because libvirt polls only every 200 ms for the exit. Only a migration back to this
- * node waits for libvirt (move/task_vm_target.c).
+ * node waits for libvirt (move/task_vm_target.c). But a killed QEMU keeps the lock of an RBD image for 30 s,
+ * and the migrated guest could not write during that time.
  */
 static enum atl_code libvirt_abandon(void *self, uint32_t vmid, struct atl_error *err)
 {
-    return compute_kill_guest(vmid, KILL_MS) ? ATL_OK : libvirt_stop(self, vmid, err);
+    if (!has_network_disk(self, vmid) && compute_kill_guest(vmid, KILL_MS))
+        return ATL_OK;
+    return libvirt_stop(self, vmid, err);
 }
 
 /* After a failed call of the guest agent: the socket of an agent that libvirt does not know, or NULL. */
