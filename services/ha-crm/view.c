@@ -348,9 +348,30 @@ const char *crm_describe_failover(const struct crm *crm, const char *sid, struct
     return atl_replica_describe_failover(view_op.storages.replicas, arena);
 }
 
+static bool is_online(const struct crm_members *members, const char *node)
+{
+    for (size_t i = 0; i < members->count; i++)
+        if (strcmp(members->nodes[i], node) == 0)
+            return members->online[i];
+    return false;
+}
+
+static void add_storage_reports(struct view_op *view_op)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *rows = view_op->crm->load.rows;
+    for (size_t i = 0; rows != NULL && i < rows->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = rows->entry[i];
+        if (row->storage != NULL && row->status != NULL && row->node != NULL &&
+            is_online(&view_op->crm->members, row->node))
+            crm_storages_report(&view_op->storages, row->storage, row->node,
+                                strcmp(row->status, "available") == 0, view_op->arena);
+    }
+}
+
 static void add_guests(struct view_op *view_op)
 {
     read_storages(view_op);
+    add_storage_reports(view_op);
     Atoll__Ha__V1__ManagerView *view = view_op->view;
     atl_tree_cache_each(view_op->crm->tree_cache, "nodes/", add_guest, view_op);
     if (view->n_guest > 0)

@@ -366,10 +366,15 @@ enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_er
     enum compute_state state = COMPUTE_STOPPED;
     compute_vm_kill_tpm(worker);
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state == COMPUTE_STOPPED)
+    if (code != ATL_OK)
         return code;
-    code = worker->driver->abandon(worker->hypervisor, worker->spec->vmid, err);
-    return code == ATL_E_ABSENT ? ATL_OK : code; /* it has already exited */
+    if (state != COMPUTE_STOPPED)
+        code = worker->driver->abandon(worker->hypervisor, worker->spec->vmid, err);
+    if (code != ATL_OK && code != ATL_E_ABSENT) /* it may have exited already */
+        return code;
+    if (worker->file.count > 0)
+        compute_vm_release_volumes(worker);
+    return ATL_OK;
 }
 
 /* Kills QEMU only if the tree confirms that the other node owns the guest. */

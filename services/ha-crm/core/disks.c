@@ -76,12 +76,32 @@ bool crm_uses_host_devices(const char *config)
     return false;
 }
 
-static const struct crm_storage *find_storage(const struct crm_storages *storages, const char *name)
+static struct crm_storage *find_storage(const struct crm_storages *storages, const char *name)
 {
     for (size_t i = 0; i < storages->count; i++)
         if (strcmp(storages->storage[i].name, name) == 0)
             return &storages->storage[i];
     return NULL;
+}
+
+void crm_storages_report(struct crm_storages *storages, const char *name, const char *node, bool is_active,
+                         struct atl_arena *arena)
+{
+    struct crm_storage *storage = find_storage(storages, name);
+    if (storage == NULL)
+        return;
+    if (!is_active)
+        storage->has_failed = true;
+    else if (storage->active_on == NULL)
+        storage->active_on = node;
+    else
+        storage->active_on = atl_arena_format(arena, "%s,%s", storage->active_on, node);
+}
+
+/* If no other node has the storage either, a start may try any node, and is repeated later. */
+static bool is_active_elsewhere(const struct crm_storage *storage, const char *node)
+{
+    return storage->active_on != NULL && strcmp(storage->active_on, node) != 0;
 }
 
 /* A node has a local volume if it has the original or a complete replica. */
@@ -151,6 +171,8 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
     const struct crm_storage *storage = find_storage(lookup_op->storages, name);
     if (storage == NULL || !storage->shared)
         restrict_nodes(lookup_op, name, NULL, volume);
+    else if (storage->has_failed && is_active_elsewhere(storage, lookup_op->guest->node))
+        restrict_nodes(lookup_op, name, storage->active_on, volume);
     else if (storage->nodes != NULL)
         restrict_nodes(lookup_op, name, storage->nodes, volume);
 }

@@ -11,17 +11,22 @@
 
 struct crm_storage {
     const char *name;
-    const char *nodes; /* list, or NULL: all */
-    bool shared;       /* its nodes see the same volumes */
+    const char *nodes;     /* list, or NULL: all */
+    bool shared;           /* its nodes see the same volumes */
+    const char *active_on; /* list of the nodes that report it as active; NULL: none does */
+    bool has_failed;       /* a node reports it as inactive */
 };
 struct crm_storages {
-    const struct crm_storage *storage;
+    struct crm_storage *storage;
     size_t count;
     const Atoll__Replication__V1__Record *replicas; /* of the guest in question, or NULL */
 };
 
 /* text is the content of storage.cfg, or NULL. The result is allocated in the arena. */
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena);
+/* Adds a node's report about a storage. */
+void crm_storages_report(struct crm_storages *storages, const char *name, const char *node, bool is_active,
+                         struct atl_arena *arena);
 
 /*
  * Fills in guest->disks_on, disks_cause and disk_node; guest->node must be set. config is the guest's

@@ -343,9 +343,28 @@ static void a_volume_is_found_anywhere_in_its_line(void **state)
     assert_string_equal(guest.disks_on, "'local'");
 }
 
+static void a_node_whose_storage_has_failed_is_left_out(void **state)
+{
+    static const char *const nodes[] = {"n1", "n2", "n3"};
+    static const char config[] = "scsi0: ceph:vm-100-disk-0\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct crm_storages storages = crm_storages_read("rbd: ceph\n\tpool a\n", &arena);
+    Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
+    (void)state;
+    guest.node = atl_arena_strdup(&arena, "n1");
+    crm_storages_report(&storages, "ceph", "n2", false, &arena);
+    crm_disks_index(&storages, config, nodes, ATL_COUNT(nodes), &arena, &guest);
+    assert_null(guest.disks_on); /* no node is better than another */
+    crm_storages_report(&storages, "ceph", "n3", true, &arena);
+    crm_disks_index(&storages, config, nodes, ATL_COUNT(nodes), &arena, &guest);
+    assert_int_equal(guest.n_disk_node, 1);
+    assert_string_equal(guest.disk_node[0], "n3");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_node_whose_storage_has_failed_is_left_out),
         cmocka_unit_test(sections_are_added_and_changed),
         cmocka_unit_test(invalid_changes_are_refused),
         cmocka_unit_test(fence_devices_are_parsed),
