@@ -18,6 +18,7 @@ truncate -s 600M /srv/disk; vgcreate data $(losetup -f --show /srv/disk); lvcrea
 mkdir -p /srv/nfs /srv/smb; echo '/srv/nfs 127.0.0.1(rw,no_root_squash,no_subtree_check)' >/etc/exports; exportfs -ra
 useradd smb; chown smb /srv/smb; printf '%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -sa smb
 printf '[files]\\npath = /srv/smb\\nread only = no\\n' >>/etc/samba/smb.conf; systemctl restart smbd
+modprobe -a nfsv4 cifs # on an emulated machine, this takes longer than a mount may take
 atoll storage upload local --content vztmpl --filename /share/{os.path.basename(guests.TEMPLATE)}
 head -c 3M /dev/urandom >/srv/data.raw; atoll storage upload local --content import --filename /srv/data.raw
 """
@@ -94,6 +95,14 @@ class Types(unittest.TestCase):
         self.assertEqual(shell("atoll ct exec 102 -- cat /file"), "before")
         self.assertGreater(int(shell("atoll ct exec 102 -- df -m /").split()[-5]), 50)
 
+    def check_backups(self, storage: str) -> None:
+        do("put", f"/storage/{storage}", content="images,rootdir,backup")
+        for kind, vmid, source in (("qemu", 101, "archive"), ("lxc", 102, "ostemplate")):
+            do("post", "vzdump", vmid=vmid, storage=storage)
+            volid = do("get", f"storage/{storage}/content", content="backup")[0]["volid"]
+            do("post", kind, vmid=vmid + 10, storage=storage, **{source: volid}, **({"restore": 1} if kind == "lxc" else {}))
+            do("delete", f"storage/{storage}/content/{volid.replace('/', '%2F')}")
+
     def test_lvmthin(self) -> None:
         self.assertEqual(do("get", "scan/lvmthin", vg="data"), [{"lv": "pool"}])
         self.add("thin", type="lvmthin", vgname="data", thinpool="pool")
@@ -111,7 +120,8 @@ class Types(unittest.TestCase):
         self.add("nfs", type="nfs", server="127.0.0.1", export="/srv/nfs", format="qcow2")
         self.check_vm("nfs", True)
         self.check_ct("nfs", True)
-        self.assertEqual(shell("ls /srv/nfs/images | xargs"), "100 102")
+        self.check_backups("nfs")
+        shell("test -d /srv/nfs/images/100")
         shell("systemctl stop nfs-server")
         try:
             wait_for("the failure", 120, lambda: not do("get", "storage/nfs/status")["active"], 1)
@@ -122,12 +132,14 @@ class Types(unittest.TestCase):
 
     def test_cifs(self) -> None:
         login = {"server": "127.0.0.1", "username": "smb", "password": PASSWORD}
+        shell("smbclient -N -L 127.0.0.1")  # Samba needs long to start its helpers
         self.assertIn("files", [row["share"] for row in do("get", "scan/cifs", **login)])
         with self.assertRaisesRegex(ApiError, "Permission denied"):
             do("post", "/storage", storage="smb", type="cifs", share="files", **{**login, "password": "wrong"})
         self.add("smb", type="cifs", share="files", format="qcow2", **login)
         self.check_vm("smb", True)
         self.check_ct("smb", False)
+        self.check_backups("smb")
 
 
 if __name__ == "__main__":

@@ -257,6 +257,18 @@ void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *p
                      strerror(errno));
 }
 
+/* QEMU also opens the base of a linked qcow2 image. */
+static void give_base_to_qemu(struct compute_vm_task *worker, const Atoll__Storage__V1__VolumeInfo *clone)
+{
+    if (clone->parent == NULL || strcmp(clone->format, "qcow2") != 0)
+        return;
+    const Atoll__Storage__V1__VolumeInfo *base = NULL;
+    const char *volid = atl_arena_format(&worker->arena, "%.*s:%s", (int)strcspn(clone->volid, ":"),
+                                         clone->volid, clone->parent);
+    if (compute_vm_volume_info(worker, volid, &base, NULL) == ATL_OK) /* QEMU reports a missing base */
+        compute_vm_give_to_qemu(worker, base->path);
+}
+
 enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
                                         const Atoll__Storage__V1__PathRequest *request, bool writes,
                                         struct compute_volume *volume, struct atl_error *err)
@@ -277,8 +289,10 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
                    ? worker->driver->volumes->set_secret(worker->hypervisor, volume, err)
                    : ATL_OK;
     }
-    if (volume->shared && writes && worker->driver == &compute_libvirt_driver)
+    if (volume->shared && writes && worker->driver == &compute_libvirt_driver) {
         compute_vm_give_to_qemu(worker, volume->path);
+        give_base_to_qemu(worker, info);
+    }
     return file_info(volume->name, volume, err);
 }
 

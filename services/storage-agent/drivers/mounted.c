@@ -11,14 +11,32 @@
 
 static _Thread_local bool is_root;
 
+static void become_root(void)
+{
+    if (is_root || geteuid() == 0)
+        return;
+    (void)setfsuid(0); /* after a failure the server refuses the access */
+    is_root = true;
+}
+
 enum atl_code storage_mounted_enter(const struct storage_definition *storage, struct atl_error *err)
 {
     const enum atl_code code = storage_health_read(storage, STORAGE_FRESH, NULL, err);
-    if (code != ATL_OK || is_root || geteuid() == 0)
-        return code;
-    (void)setfsuid(0); /* after a failure the server refuses the access */
-    is_root = true;
-    return ATL_OK;
+    if (code == ATL_OK)
+        become_root();
+    return code;
+}
+
+bool storage_mounted_adopt(int fd)
+{
+    if (fchown(fd, geteuid(), (gid_t)-1) == 0)
+        return true;
+    if (is_root)
+        return false;
+    become_root();
+    const bool is_adopted = fchown(fd, geteuid(), (gid_t)-1) == 0;
+    storage_mounted_leave();
+    return is_adopted;
 }
 
 /* The kernel takes the capabilities for files away from a thread that leaves the file system user 0. */

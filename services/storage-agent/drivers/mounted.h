@@ -15,4 +15,7 @@ ATL_MUST_CHECK enum atl_code storage_mounted_enter(const struct storage_definiti
 /* Ends the thread's access as root. */
 void storage_mounted_leave(void);
 
+/* Gives the file to the agent's user, on any thread. A server allows that only to root. */
+bool storage_mounted_adopt(int fd);
+
 #endif

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/tool_user.h"
+#include "drivers/mounted.h"
 #include "io/process.h"
 #include "pure/arena.h"
 
@@ -93,7 +94,7 @@ static struct storage_tool_file describe_file(int fd, bool writes)
     struct stat st = {0};
     const bool is_written = writes || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
     /* libvirt may leave a disk to root. The tool does not run as root, so the agent takes the disk back. */
-    if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && fchown(fd, geteuid(), (gid_t)-1) == 0)
+    if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && storage_mounted_adopt(fd))
         st.st_uid = geteuid();
     return (struct storage_tool_file){st.st_uid, st.st_gid, st.st_mode, is_written};
 }
