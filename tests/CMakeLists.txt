@@ -2,7 +2,8 @@
 # ALONE marks a test that asserts times, or that uses names of the whole machine.
 function(atl_script_test label name script timeout)
   cmake_parse_arguments(A "ALONE" "" "" ${ARGN})
-  atl_contained_test(${label} ${name} ${timeout} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script})
+  atl_contained_test(${label} ${name} ${timeout} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script}
+    ${A_UNPARSED_ARGUMENTS})
   set_tests_properties(${label}.${name} PROPERTIES RUN_SERIAL ${A_ALONE}
     ENVIRONMENT "ATL_SOURCE_DIR=${CMAKE_SOURCE_DIR};ATL_BUILD_DIR=${CMAKE_BINARY_DIR};ATL_BIN=${CMAKE_BINARY_DIR}/bin")
 endfunction()
@@ -10,6 +11,9 @@ endfunction()
 atl_script_test(gate node gate/test_node.py 1800)
 atl_script_test(gate cluster gate/test_cluster.py 1800)
 atl_script_test(gate life life/test_whole_life.py 1800)
+atl_script_test(testbed life_strict life/test_whole_life.py 1800 --storage=strict)
+atl_script_test(testbed life_mixed life/test_whole_life.py 1800 --storage=mixed)
+atl_script_test(testbed life_rbd life/test_whole_life.py 1800 --storage=rbd)
 atl_script_test(component contain harness/test_contain.py 600)
 atl_script_test(api gateway api/test_gateway.py 600 ALONE)
 atl_script_test(api gateway_site api/test_gateway_site.py 180 ALONE)

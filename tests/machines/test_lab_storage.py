@@ -14,7 +14,7 @@ from support.wait import wait_for
 
 PASSWORD = "a, b=c"
 SERVERS = f"""set -e
-truncate -s 600M /srv/disk; vgcreate data $(losetup -f --show /srv/disk); lvcreate -L 300M -T data/pool
+truncate -s 2G /srv/disk; vgcreate data $(losetup -f --show /srv/disk); lvcreate -L 900M -T data/pool
 mkdir -p /srv/nfs /srv/smb; echo '/srv/nfs 127.0.0.1(rw,no_root_squash,no_subtree_check)' >/etc/exports; exportfs -ra
 useradd smb; chown smb /srv/smb; printf '%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -sa smb
 printf '[files]\\npath = /srv/smb\\nread only = no\\n' >>/etc/samba/smb.conf; systemctl restart smbd
@@ -84,16 +84,17 @@ class Types(unittest.TestCase):
         shell("cmp -n 3M /srv/data.raw /var/lib/atoll/local/images/101/*.raw")
 
     def check_ct(self, storage: str, has_snapshots: bool) -> None:
-        do("post", "lxc", vmid=102, ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", rootfs=f"{storage}:0.03",
+        """Linux 6.1 has crashed while it grew a mounted ext4 of 30 MiB, so this one is larger."""
+        do("post", "lxc", vmid=102, ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", rootfs=f"{storage}:0.5",
            unprivileged=1, start=1)
         shell("atoll ct exec 102 -- /bin/sh -c 'echo before >/file'")
         if has_snapshots:
             do("post", "lxc/102/snapshot", snapname="one")
             shell("atoll ct exec 102 -- /bin/sh -c 'echo after >/file'")
             do("post", "lxc/102/snapshot/one/rollback", start=1)
-        do("put", "lxc/102/resize", disk="rootfs", size="64M")
+        do("put", "lxc/102/resize", disk="rootfs", size="640M")
         self.assertEqual(shell("atoll ct exec 102 -- cat /file"), "before")
-        self.assertGreater(int(shell("atoll ct exec 102 -- df -m /").split()[-5]), 50)
+        self.assertGreater(int(shell("atoll ct exec 102 -- df -m /").split()[-5]), 550)
 
     def check_backups(self, storage: str) -> None:
         do("put", f"/storage/{storage}", content="images,rootdir,backup")
