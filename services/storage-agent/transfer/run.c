@@ -95,7 +95,7 @@ static struct storage_tool_file describe_file(int fd, bool writes)
     const bool is_written = writes || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
     /* libvirt may leave a disk to root. The tool does not run as root, so the agent takes the disk back. */
     if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && storage_mounted_adopt(fd))
-        st.st_uid = geteuid();
+        (void)fstat(fd, &st); /* SMB accepts a new owner, but ignores it */
     return (struct storage_tool_file){st.st_uid, st.st_gid, st.st_mode, is_written};
 }
 
