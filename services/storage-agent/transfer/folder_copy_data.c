@@ -95,7 +95,7 @@ static enum atl_code copy_hole(const struct data_op *op, off_t at, off_t end, st
 bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole)
 {
     off_t data = lseek(fd, at, SEEK_DATA);
-    if (data < 0 && errno == EINVAL) /* a device */
+    if (data < 0 && (errno == EINVAL || errno == EIO)) /* a device, or SMB; the read finds a real error */
         data = at;
     if (data < 0 && errno != ENXIO)
         return false;

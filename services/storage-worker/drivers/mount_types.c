@@ -101,7 +101,10 @@ static const char *cifs_source(const struct worker_call *call)
                             settings->subdir != NULL ? settings->subdir : "");
 }
 
-/* SMB has no owners that libvirt could change, so QEMU's group gets all files. */
+/*
+ * SMB has no owners that libvirt could change, so QEMU's group gets all files. Its locks are mandatory:
+ * without nobrl, QEMU's locks would block its own writes to the header of an image.
+ */
 static enum atl_code mount_cifs(struct worker_call *call, struct atl_error *err)
 {
     const Atoll__Storage__V1__Config *settings = call->settings;
@@ -113,8 +116,8 @@ static enum atl_code mount_cifs(struct worker_call *call, struct atl_error *err)
     if (code != ATL_OK)
         return code;
     const char *options = atl_arena_format(
-        call->arena, "soft,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s", qemu != NULL ? qemu->pw_gid : 0,
-        settings->smbversion != NULL ? settings->smbversion : "default",
+        call->arena, "soft,nobrl,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s",
+        qemu != NULL ? qemu->pw_gid : 0, settings->smbversion != NULL ? settings->smbversion : "default",
         login != NULL ? "credentials=" : "guest,username=guest", login != NULL ? login : "");
     const char *const argv[] = {"mount.cifs", cifs_source(call),           settings->path,
                                 "-o",         with_options(call, options), NULL};
