@@ -68,8 +68,9 @@ class Words(unittest.TestCase):
         found = list(self.found())
         self.assertGreater(len(found), 60)
         with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(16) as pool:
-            with open(os.path.join(folder, "id_ed25519.pub"), "w", encoding="utf-8") as key:
-                key.write(SSH_KEY)
+            for name, text in (("id_ed25519.pub", SSH_KEY), ("atoll.keyring", "[client.atoll]\n")):
+                with open(os.path.join(folder, name), "w", encoding="utf-8") as key:
+                    key.write(text)
             answers = pool.map(lambda one: is_known(one[1], folder, one[2]), found)  # each waits for a node, a little
             for (where, _, _), answer in zip(found, answers):
                 with self.subTest(where):
