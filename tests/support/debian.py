@@ -68,7 +68,7 @@ def packages_of(release: int, *sections: str) -> list[str]:
     return sorted({name for section, name in package_lines(release) if section in sections})
 
 
-def sources(release: int) -> str:
+def sources(release: int, components: str = "main") -> str:
     """Returns a sources.list for a release, on the mirrors that the host uses for its own."""
     own = CODENAMES[host_release()]
     out = run("apt-get", "indextargets", "--format", "$(ORIGIN) $(REPO_URI) $(CODENAME) $(COMPONENT)", "Created-By: Packages")
@@ -76,15 +76,15 @@ def sources(release: int) -> str:
              if row[0] == "Debian" and row[2] in (own, f"{own}-updates", f"{own}-security") and row[3] == "main"}
     if not found:
         raise SystemExit("apt has no Debian sources on this machine: run apt-get update")
-    return "".join(f"deb {uri} {suite.replace(own, CODENAMES[release])} main\n" for uri, suite in sorted(found))
+    return "".join(f"deb {uri} {suite.replace(own, CODENAMES[release])} {components}\n" for uri, suite in sorted(found))
 
 
-def bootstrap(release: int, target: str, *arguments: str) -> None:
+def bootstrap(release: int, target: str, *arguments: str, components: str = "main") -> None:
     """Installs a minimal Debian into a folder, in a private mount namespace."""
     settings = [f"--aptopt={line}" for line in run("apt-config", "dump").splitlines() if APT_SETTINGS.match(line)]
     run("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--aptopt=Acquire::Languages none", *settings,
         "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*", "--dpkgopt=path-exclude=/usr/share/locale/*",
-        f"--keyring={KEYRING}", *arguments, CODENAMES[release], target, "-", input=sources(release),
+        f"--keyring={KEYRING}", *arguments, CODENAMES[release], target, "-", input=sources(release, components),
         env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
 

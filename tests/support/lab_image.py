@@ -18,7 +18,9 @@ FULL, EMPTY, STORAGE = "lab", "lab-empty", "lab-storage"
 SYSTEM = ["systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "zstd", "linux-image-amd64", "qemu-guest-agent",
           "apparmor", "ifupdown", "procps"]
 FOR_TESTS = ["iputils-ping", "ovmf", "quota"]
-FOR_STORAGE = ["lvm2", "thin-provisioning-tools", "nfs-kernel-server", "samba", "smbclient", "cifs-utils"]
+FOR_STORAGE = ["lvm2", "thin-provisioning-tools", "nfs-kernel-server", "samba", "smbclient", "cifs-utils", "open-iscsi",
+               "targetcli-fb", "multipath-tools", "libiscsi-bin", "openssh-server", "qemu-block-extra", "ceph-common", "ceph-mon",
+               "ceph-mgr", "ceph-osd", "zfs-dkms", "zfsutils-linux", "linux-headers-amd64", "libc6-dev"]
 DISK_GIB = 6
 OFF = ["apt-daily.timer", "apt-daily-upgrade.timer", "e2scrub_reap.service", "e2scrub_all.timer", "fstrim.timer",
        "systemd-networkd-wait-online.service", "lxc-net.service", "dpkg-db-backup.timer"]
@@ -78,7 +80,7 @@ def make(folder: str, release: int, installed: list[str], cached: list[str], log
     if cached:
         arguments += ["--skip=cleanup/apt", '--customize-hook=chroot "$1" apt-get install --yes --download-only '
                       f"--no-install-recommends {' '.join(cached)}"]
-    bootstrap(release, root, *arguments)
+    bootstrap(release, root, *arguments, components="main contrib" if "zfs-dkms" in installed else "main")
     log("lab image: writing the disk")
     kernel = configure(root)
     shutil.copy(os.path.join(root, "boot", f"vmlinuz-{kernel}"), os.path.join(folder, "vmlinuz"))
