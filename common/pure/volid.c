@@ -53,6 +53,20 @@ bool atl_volid_is_folder(const char *volid)
     return dot != NULL && strcmp(dot, ".subvol") == 0;
 }
 
+bool atl_volid_is_lun_name(const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";
+    if (strncmp(name, "lun", 3) == 0)
+        return strcmp(name, "lun0") == 0 || guest_id(name + 3, '\0') != 0;
+    for (int i = 0; i < 3; i++) {
+        const size_t digits = strspn(name, "0123456789");
+        if (digits == 0 || name[digits] != '.')
+            return false;
+        name += digits + 1;
+    }
+    return strncmp(name, "scsi-", 5) == 0 && name[5] != '\0' && name[strspn(name, allowed)] == '\0';
+}
+
 bool atl_volid_same(const char *left, const char *right)
 {
     const char *left_name = own_name(left);

@@ -14,6 +14,9 @@ uint32_t atl_volid_owner(const char *volid);
 /* Is the volume a folder instead of an image or a device? */
 bool atl_volid_is_folder(const char *volid);
 
+/* Is the name, without its storage, that of a LUN: "lun1" or "0.0.1.scsi-36001405abc"? It has no owner. */
+bool atl_volid_is_lun_name(const char *name);
+
 /* Do both ids mean one volume? A linked clone can be written with or without its base. */
 bool atl_volid_same(const char *left, const char *right);
 

@@ -2,14 +2,14 @@ find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 atl_core(storage_agent_core core/volume.c core/image.c core/plan.c core/config.c core/types.c core/volume_chunk.c
   core/probe.c core/uses.c core/damage.c core/report.c core/prune.c core/secrets.c core/store_folder.c core/remains.c
-  core/tool_user.c core/unlisted.c core/snapshot_overlay.c
+  core/tool_user.c core/unlisted.c core/snapshot_overlay.c core/lun.c
   LIBS atl_identity atl_replica atl_pbs_format atl_proto OpenSSL::Crypto)
 target_include_directories(storage_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_create.c drivers/dir_remove.c
   drivers/dir_snapshot.c drivers/dir_clone.c drivers/dir_backup.c drivers/dir_bitmap.c drivers/dir_download.c
   drivers/dir_flatten.c drivers/dir_replica.c drivers/pbs.c
   drivers/device.c drivers/device_create.c drivers/mounted.c worker/client.c worker/health.c worker/holders.c
-  transfer/zeros.c
+  transfer/zeros.c drivers/luns.c
   transfer/folder_copy.c transfer/folder_copy_data.c transfer/folder_tar.c transfer/run.c transfer/source.c
   LIBS storage_agent_core atl_failed_logs atl_pbs atl_io Threads::Threads)
 atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_scan.c

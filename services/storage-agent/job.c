@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backup/server.h"
+#include "core/lun.h"
 #include "core/secrets.h"
 #include "drivers/mounted.h"
 #include "storage.h"
@@ -156,6 +157,7 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
         return job->code;
     if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
         (job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
+         storage_volume_is_lun(&job->volume) != storage_type_has_luns(job->storage->type_name) ||
          job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES)))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, field, "a storage of type '%s' has no volume like '%s'",

@@ -20,6 +20,8 @@ STORAGES = {
     "glusterfs": [*IMAGES, "server", "server2", "volume"],
     "cephfs": [*FILES, *"monhost username keyring subdir fs-name fuse options".split()],
     "rbd": [*ANY, *"monhost pool data-pool namespace username keyring krbd".split()],
+    "iscsi": [*ANY, "portal", "target"],
+    "iscsidirect": [*ANY, "portal", "target"],
     "lvmthin": [*ANY, "vgname", "thinpool"],
     "lvm": [*ANY, *"vgname saferemove saferemove-stepsize tagged_only".split()],
     "pbs": PBS_SETTINGS,

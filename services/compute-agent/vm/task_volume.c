@@ -285,7 +285,7 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     volume->network = info->network;
     if (info->network != NULL) {
         volume->secret_usage = compute_disk_secret_usage(request->volid, &worker->arena);
-        return worker->driver == &compute_libvirt_driver
+        return worker->driver == &compute_libvirt_driver && info->network->key != NULL
                    ? worker->driver->volumes->set_secret(worker->hypervisor, volume, err)
                    : ATL_OK;
     }

@@ -44,6 +44,7 @@ ATL_MUST_CHECK enum atl_code storage_fetch_password(struct atl_task *task, struc
                                                     const char *id, struct atl_arena *arena,
                                                     struct atl_error *err);
 
+atl_handler_fn storage_rpc_scan_pbs;
 void storage_serve_keys(struct storage_agent *agent);
 
 #endif

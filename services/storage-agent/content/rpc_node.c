@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "core/lun.h"
 #include "storage.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -111,6 +112,8 @@ static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
     row->has_used_fraction = usage.total_bytes > 0;
     if (usage.total_bytes > 0)
         row->used_fraction = (double)usage.used_bytes / (double)usage.total_bytes;
+    if (storage_type_has_luns(storage->type_name))
+        pb_storage_on_node_row_set_select_existing(row, true);
     if (formats)
         row->formats = formats_of(storage, &job->arena);
     return row;

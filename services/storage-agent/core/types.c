@@ -76,6 +76,10 @@ static const struct storage_type types[] = {
     {"rbd", DISKS, BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
      KEYS(ANY_KEYS, "monhost", "pool", "data-pool", "namespace", "username", "keyring", "krbd"), none_fixed,
      STORAGE_DEVICES},
+    {"iscsi", BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW),
+     STORAGE_RAW, KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
+    {"iscsidirect", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
+     KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
     {"plugin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
      KEYS(ANY_KEYS, "program", "path", "server", "port", "pool", "username", "password", "options"),
      KEYS("program"), STORAGE_DEVICES},
@@ -85,10 +89,6 @@ static const struct storage_type types[] = {
     {.name = "btrfs", .contents = ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), .default_contents = DISKS},
     {.name = "zfspool", .contents = DISKS, .default_contents = DISKS},
     {.name = "zfs", .contents = BIT(STORAGE_IMAGES), .default_contents = BIT(STORAGE_IMAGES)},
-    {.name = "iscsi",
-     .contents = BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT),
-     .default_contents = BIT(STORAGE_IMAGES)},
-    {.name = "iscsidirect", .contents = BIT(STORAGE_IMAGES), .default_contents = BIT(STORAGE_IMAGES)},
     {.name = "esxi", .contents = BIT(STORAGE_IMPORT), .default_contents = BIT(STORAGE_IMPORT)},
 };
 
@@ -153,9 +153,7 @@ static void check_content(const struct storage_type *type, const char *content, 
 const char *storage_type_obstacle(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
                                   const char **ret_key)
 {
-    *ret_key = config->krbd ? "krbd" : "shared";
-    if (config->krbd)
-        return "Atoll does not map RBD images through the kernel; set krbd to 0";
+    *ret_key = "shared";
     if (config->shared && strncmp(type->name, "lvm", 3) == 0)
         return "Atoll cannot share a volume group between nodes";
     return NULL;

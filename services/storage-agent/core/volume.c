@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/lun.h"
 #include "pure/archive_name.h"
 #include "pure/utf8.h"
 
@@ -315,7 +316,8 @@ static bool parse_name(const char *name, struct storage_volume *ret_volume)
         if (strncmp(name, folder, length) == 0 && name[length] == '/')
             return storage_volume_of_file(foldered[i], 0, name + length + 1, ret_volume);
     }
-    return parse_disk(name, ret_volume) || parse_plain(name, ret_volume);
+    return parse_disk(name, ret_volume) || parse_plain(name, ret_volume) ||
+           storage_volume_of_lun(name, ret_volume);
 }
 
 enum atl_code storage_volume_parse_name(const char *name, const char *field,

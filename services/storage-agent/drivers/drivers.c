@@ -6,7 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/lun.h"
 #include "drivers/device.h"
+#include "drivers/luns.h"
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
 #include "transfer/run.h"
@@ -22,6 +24,8 @@ const struct storage_driver *storage_driver_find(const char *type)
     const struct storage_type *known = storage_type_find(type);
     if (known == NULL || known->keys == NULL)
         return NULL;
+    if (storage_type_has_luns(type))
+        return storage_driver_luns();
     if (known->access != STORAGE_DIRECT)
         return known->access == STORAGE_MOUNTED ? storage_driver_mounted() : &storage_driver_device;
     return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : &storage_driver_dir;

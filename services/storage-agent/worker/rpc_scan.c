@@ -2,6 +2,7 @@
 #include "atoll/storage/v1/scan.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
+#include "backup/server.h"
 #include "storage.h"
 #include "worker/worker.h"
 
@@ -141,9 +142,48 @@ static void handle_lvmthin(struct atl_request *request, const ProtobufCMessage *
     start_scan(user, request, input, &op);
 }
 
+static void answer_iscsi(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                         size_t count)
+{
+    Atoll__Storage__V1__IscsiTargets *reply = pb_storage_iscsi_targets_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__IscsiTarget *row = pb_storage_iscsi_target_new(&job->arena);
+        row->target = findings[i]->name;
+        row->portal = findings[i]->detail;
+        pb_storage_iscsi_targets_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_iscsi(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct scan_op op = {.type = "iscsi", .settings = pb_storage_config(), .answer = answer_iscsi};
+    op.settings.portal = ((const Atoll__Storage__V1__ScanIscsiRequest *)input)->portal;
+    start_scan(user, request, input, &op);
+}
+
+static void answer_zfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
+                       size_t count)
+{
+    Atoll__Storage__V1__ZfsPools *reply = pb_storage_zfs_pools_new(&job->arena);
+    for (size_t i = 0, capacity = 0; i < count; i++) {
+        Atoll__Storage__V1__ZfsPool *row = pb_storage_zfs_pool_new(&job->arena);
+        row->pool = findings[i]->name;
+        pb_storage_zfs_pools_add_entry(reply, &job->arena, &capacity, row);
+    }
+    job->output = &reply->base;
+}
+
+static void handle_zfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    start_scan(
+        user, request, input,
+        &(const struct scan_op){.type = "zfspool", .settings = pb_storage_config(), .answer = answer_zfs});
+}
+
 static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    static const char *const names[] = {"cifs", "glusterfs", "lvm", "lvmthin", "nfs"};
+    static const char *const names[] = {"cifs", "glusterfs", "iscsi", "lvm", "lvmthin", "nfs", "pbs", "zfs"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Storage__V1__ScanMethods reply = pb_storage_scan_methods();
     (void)input;
@@ -158,8 +198,9 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
 
 void storage_serve_scans(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Index", handle_index}, {"Nfs", handle_nfs},
-                                                  {"Cifs", handle_cifs},   {"Glusterfs", handle_glusterfs},
-                                                  {"Lvm", handle_lvm},     {"Lvmthin", handle_lvmthin}};
+    static const struct atl_handler handlers[] = {
+        {"Index", handle_index},         {"Nfs", handle_nfs}, {"Cifs", handle_cifs},
+        {"Glusterfs", handle_glusterfs}, {"Lvm", handle_lvm}, {"Lvmthin", handle_lvmthin},
+        {"Iscsi", handle_iscsi},         {"Zfs", handle_zfs}, {"Pbs", storage_rpc_scan_pbs}};
     atl_bus_serve(agent->bus, &atl_svc_storage_v1_Scan, handlers, ATL_COUNT(handlers), agent);
 }

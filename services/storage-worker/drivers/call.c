@@ -140,6 +140,14 @@ enum atl_code worker_write_secret(const struct worker_call *call, const char *en
     return atl_fs_replace(path, text, strlen(text), &options, err);
 }
 
+const char *worker_read_attribute(const struct worker_call *call, const char *folder, const char *name)
+{
+    char text[512];
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", folder, name);
+    (void)atl_fs_read_text(path, text, sizeof text, NULL, NULL); /* or it is empty */
+    return atl_arena_strndup(call->arena, text, strcspn(text, "\n"));
+}
+
 const char *worker_find_mount(const struct worker_call *call, const char *path)
 {
     ATL_BUF_AT_EXIT struct atl_buf table = {0};

@@ -35,12 +35,20 @@ ATL_MUST_CHECK enum atl_code worker_rbd_check(const struct worker_call *call, in
 
 /* rbd_list.c */
 worker_verb_fn worker_rbd_list, worker_rbd_inspect;
+/* Adds the request's volume to the reply. */
+ATL_MUST_CHECK enum atl_code worker_rbd_describe(struct worker_call *call, const struct worker_ceph *ceph,
+                                                 struct atl_error *err);
 
-/* rbd_export.c: programs other than QEMU read an image as a file, which qemu-storage-daemon serves. */
+/* rbd_activate.c */
 worker_verb_fn worker_rbd_activate, worker_rbd_deactivate;
-char *worker_rbd_export_path(const struct worker_call *call, const char *volume, const char *snapshot);
-/* Tells the export of the request's volume, if it has one, that the image has grown. */
-ATL_MUST_CHECK enum atl_code worker_rbd_grow_export(const struct worker_call *call, uint64_t size_bytes,
-                                                    struct atl_error *err);
+
+/* rbd_kernel.c: the path of a mapped image is that of its export, and links to the device. */
+/* Loads the module. Errors: ATL_E_IO the kernel has none. */
+worker_verb_fn worker_krbd_load;
+/* Maps the request's volume unless it is mapped, and sets the reply's path. */
+ATL_MUST_CHECK enum atl_code worker_krbd_map(struct worker_call *call, const struct worker_ceph *ceph,
+                                             struct atl_error *err);
+/* Succeeds if the volume is not mapped. Errors: ATL_E_CONFLICT it is open. */
+worker_verb_fn worker_krbd_unmap;
 
 #endif

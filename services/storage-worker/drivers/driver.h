@@ -31,6 +31,7 @@ struct worker_verb {
 
 extern const struct worker_verb worker_nfs[], worker_cifs[], worker_glusterfs[], worker_cephfs[],
     worker_lvm[], worker_lvmthin[], worker_rbd[];
+extern const struct worker_verb worker_iscsi[], worker_iscsidirect[];
 
 /* Passes the request to the storage's plugin, which answers it. */
 worker_verb_fn worker_call_plugin;
@@ -62,6 +63,8 @@ char *worker_private_path(const struct worker_call *call, const char *folder, co
 ATL_MUST_CHECK enum atl_code worker_write_secret(const struct worker_call *call, const char *ending,
                                                  const char *text, const char **ret_path,
                                                  struct atl_error *err);
+/* Returns a short file of sysfs without its line end, or "". */
+const char *worker_read_attribute(const struct worker_call *call, const char *folder, const char *name);
 /* Returns the type of the file system that is mounted at the path, or NULL. */
 const char *worker_find_mount(const struct worker_call *call, const char *path);
 

@@ -21,9 +21,9 @@ enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30 };
 static const struct {
     const char *type;
     const struct worker_verb *verbs;
-} drivers[] = {{"nfs", worker_nfs},       {"cifs", worker_cifs}, {"glusterfs", worker_glusterfs},
-               {"cephfs", worker_cephfs}, {"lvm", worker_lvm},   {"lvmthin", worker_lvmthin},
-               {"rbd", worker_rbd}};
+} drivers[] = {{"nfs", worker_nfs},       {"cifs", worker_cifs},   {"glusterfs", worker_glusterfs},
+               {"cephfs", worker_cephfs}, {"lvm", worker_lvm},     {"lvmthin", worker_lvmthin},
+               {"rbd", worker_rbd},       {"iscsi", worker_iscsi}, {"iscsidirect", worker_iscsidirect}};
 
 static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "drivers/ceph.h"
+#include "drivers/export.h"
 #include "io/loop.h"
 #include "io/wait.h"
 
@@ -62,6 +63,8 @@ static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
     enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code == ATL_OK)
         code = check_namespace(call, &ceph, err);
+    if (code == ATL_OK && call->settings->krbd)
+        code = worker_krbd_load(call, err);
     if (code != ATL_OK)
         return code;
     Atoll__Storage__V1__WorkerStatus *status = call->out->status = pb_storage_worker_status_new(call->arena);
@@ -218,7 +221,7 @@ static int grow(const struct worker_call *call, rbd_image_t image)
 static enum atl_code resize_image(struct worker_call *call, struct atl_error *err)
 {
     const enum atl_code code = change_image(call, grow, "resize", err);
-    return code == ATL_OK ? worker_rbd_grow_export(call, call->in->size_bytes, err) : code;
+    return code == ATL_OK ? worker_export_grow(call, call->in->size_bytes, err) : code;
 }
 
 static int replace_snapshot(const struct worker_call *call, rbd_image_t image)

@@ -1,10 +1,13 @@
 /* The type rbd: lists and inspects images. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "core/rbd.h"
 #include "drivers/ceph.h"
+#include "drivers/export.h"
 
-enum { BATCH = 64, SNAPSHOTS_MAX = 4096 };
+enum { WINDOW = 256, SNAPSHOTS_MAX = 4096 };
 
 static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, const char *name,
                                                    rbd_image_t image)
@@ -16,7 +19,7 @@ static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, con
     if (RBD(get_size)(image, &size_bytes) < 0)
         return NULL;
     Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, name, size_bytes);
-    volume->path = worker_rbd_export_path(call, name, NULL);
+    volume->path = worker_export_path(call, name, NULL);
     if (RBD(get_create_timestamp)(image, &created) == 0)
         pb_storage_worker_volume_set_ctime(volume, created.tv_sec);
     if (RBD(get_parent)(image, &parent, &parent_snapshot) == 0)
@@ -24,41 +27,109 @@ static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, con
     return volume;
 }
 
-/* Opens the images at the same time. An image that was removed meanwhile is left out. */
-static int add_batch(struct worker_call *call, const struct worker_ceph *ceph, const rbd_image_spec_t *specs,
-                     size_t count)
+/* An image that was removed meanwhile is left out. */
+static int add_opened(struct worker_call *call, const struct worker_ceph *ceph, const rbd_image_spec_t *spec)
 {
-    rbd_image_t images[BATCH] = {0};
-    rbd_completion_t opened[BATCH] = {0};
-    int failure = 0;
-    worker_expect(30 * ATL_SECOND);
-    for (size_t i = 0; i < count; i++) {
-        int result = RBD(aio_create_completion)(NULL, NULL, &opened[i]);
-        if (result == 0)
-            result = RBD(aio_open_by_id_read_only)(ceph->io, specs[i].id, &images[i], NULL, opened[i]);
-        if (result < 0)
-            return result;
-    }
-    for (size_t i = 0; i < count; i++) {
-        (void)RBD(aio_wait_for_complete)(opened[i]);
-        const int result = (int)RBD(aio_get_return_value)(opened[i]);
-        RBD(aio_release)(opened[i]);
-        if (result < 0) {
-            failure = result != -ENOENT ? result : failure;
-            continue;
-        }
-        (void)add_image(call, specs[i].name, images[i]);
-        (void)RBD(close)(images[i]);
-    }
-    return failure;
+    rbd_image_t image = NULL;
+    const int result = RBD(open_read_only)(ceph->io, spec->name, &image, NULL);
+    if (result < 0)
+        return result == -ENOENT ? 0 : result;
+    (void)add_image(call, spec->name, image);
+    (void)RBD(close)(image);
+    return 0;
 }
+
+/* --- headers: opening an image takes several requests, and reading its header only one --- */
+
+struct listing {
+    struct worker_call *call;
+    const struct worker_ceph *ceph;
+    rbd_image_spec_t *specs; /* all images, sorted by id */
+    size_t count;
+};
+
+struct header_op {
+    rados_read_op_t read;
+    rados_completion_t completion;
+    rados_omap_iter_t values;
+    int result;
+};
+
+static int by_id(const void *a, const void *b)
+{
+    return strcmp(((const rbd_image_spec_t *)a)->id, ((const rbd_image_spec_t *)b)->id);
+}
+
+static int begin_header(const struct listing *listing, const rbd_image_spec_t *spec, struct header_op *op)
+{
+    const int result = RADOS(aio_create_completion2)(NULL, NULL, &op->completion);
+    if (result < 0)
+        return result;
+    op->read = RADOS(create_read_op)();
+    RADOS(read_op_omap_get_vals_by_keys)
+    (op->read, worker_rbd_header_keys, WORKER_RBD_HEADER_KEYS, &op->values, &op->result);
+    return RADOS(aio_read_op_operate)(op->read, listing->ceph->io, op->completion,
+                                      atl_arena_format(listing->call->arena, "rbd_header.%s", spec->id), 0);
+}
+
+/* Returns false if librbd must read this image. */
+static bool end_header(struct header_op *op, struct atl_arena *arena, struct worker_rbd_header *header)
+{
+    char *key = NULL;
+    char *value = NULL;
+    size_t size = 0;
+    (void)RADOS(aio_wait_for_complete)(op->completion);
+    bool is_good = RADOS(aio_get_return_value)(op->completion) >= 0 && op->result >= 0;
+    while (is_good && RADOS(omap_get_next2)(op->values, &key, &value, NULL, &size) == 0 && key != NULL)
+        is_good = worker_rbd_header_read(header, key, (const uint8_t *)value, size, arena);
+    RADOS(omap_get_end)(op->values);
+    RADOS(aio_release)(op->completion);
+    RADOS(release_read_op)(op->read);
+    return is_good && header->has_size;
+}
+
+static int add_header(const struct listing *listing, const rbd_image_spec_t *spec, struct header_op *op)
+{
+    struct worker_call *call = listing->call;
+    struct worker_rbd_header header = {0};
+    const bool is_read = end_header(op, call->arena, &header);
+    const rbd_image_spec_t *parent = NULL;
+    if (header.parent_id != NULL && header.parent_pool == RADOS(ioctx_get_id)(listing->ceph->io))
+        parent = bsearch(&(const rbd_image_spec_t){.id = header.parent_id}, listing->specs, listing->count,
+                         sizeof *parent, by_id);
+    if (!is_read || (header.parent_id != NULL && parent == NULL))
+        return add_opened(call, listing->ceph, spec);
+    Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, spec->name, header.size_bytes);
+    volume->path = worker_export_path(call, spec->name, NULL);
+    volume->parent = parent != NULL ? parent->name : NULL;
+    pb_storage_worker_volume_set_ctime(volume, header.ctime);
+    return 0;
+}
+
+/* Keeps WINDOW requests under way. After a failure the program ends, so their memory must stay. */
+static int add_images(const struct listing *listing, const char *owner)
+{
+    struct atl_arena *arena = listing->call->arena;
+    struct header_op *ops = atl_arena_array(arena, struct header_op, listing->count + 1);
+    int result = 0;
+    for (size_t i = 0; result == 0 && i < listing->count + WINDOW; i++) {
+        worker_expect(30 * ATL_SECOND);
+        if (i < listing->count && strstr(listing->specs[i].name, owner) != NULL)
+            result = begin_header(listing, &listing->specs[i], &ops[i]);
+        if (result == 0 && i >= WINDOW && ops[i - WINDOW].read != NULL)
+            result = add_header(listing, &listing->specs[i - WINDOW], &ops[i - WINDOW]);
+    }
+    return result;
+}
+
+/* --- the verbs --- */
 
 static int read_names(struct worker_call *call, const struct worker_ceph *ceph, rbd_image_spec_t **ret_specs,
                       size_t *ret_count)
 {
     int result = -ERANGE;
-    for (*ret_count = 1024; result == -ERANGE;) {
-        *ret_count += BATCH; /* for images that appear before the next try */
+    for (*ret_count = 16384; result == -ERANGE;) {
+        *ret_count += WINDOW; /* for images that appear before the next try */
         *ret_specs = atl_arena_array(call->arena, rbd_image_spec_t, *ret_count);
         result = RBD(list2)(ceph->io, *ret_specs, ret_count);
     }
@@ -68,20 +139,17 @@ static int read_names(struct worker_call *call, const struct worker_ceph *ceph, 
 enum atl_code worker_rbd_list(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    rbd_image_spec_t *specs = NULL;
-    size_t count = 0;
-    size_t kept = 0;
+    struct listing listing = {.call = call, .ceph = &ceph};
     const enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code != ATL_OK)
         return code;
     const char *owner =
         call->in->vmid != 0 ? atl_arena_format(call->arena, "-%" PRIu32 "-", call->in->vmid) : "-";
-    int result = read_names(call, &ceph, &specs, &count);
-    for (size_t i = 0; result == 0 && i < count; i++)
-        if (strstr(specs[i].name, owner) != NULL)
-            specs[kept++] = specs[i];
-    for (size_t at = 0; result == 0 && at < kept; at += BATCH)
-        result = add_batch(call, &ceph, specs + at, kept - at < BATCH ? kept - at : BATCH);
+    int result = read_names(call, &ceph, &listing.specs, &listing.count);
+    if (result == 0) {
+        qsort(listing.specs, listing.count, sizeof *listing.specs, by_id);
+        result = add_images(&listing, owner);
+    }
     if (result < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot list the pool '%s': %s", ceph.pool, strerror(-result));
     return ATL_OK;
@@ -100,18 +168,22 @@ static int add_snapshots(struct worker_call *call, rbd_image_t image,
     return count;
 }
 
-enum atl_code worker_rbd_inspect(struct worker_call *call, struct atl_error *err)
+enum atl_code worker_rbd_describe(struct worker_call *call, const struct worker_ceph *ceph,
+                                  struct atl_error *err)
 {
-    struct worker_ceph ceph;
     rbd_image_t image = NULL;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
-    int result = RBD(open_read_only)(ceph.io, call->in->volume, &image, call->in->snapshot);
+    int result = RBD(open_read_only)(ceph->io, call->in->volume, &image, call->in->snapshot);
     if (result < 0)
         return worker_rbd_check(call, result, "open", err);
     Atoll__Storage__V1__WorkerVolume *volume = add_image(call, call->in->volume, image);
     result = volume != NULL ? add_snapshots(call, image, volume) : -EIO;
     (void)RBD(close)(image);
     return worker_rbd_check(call, result, "read", err);
+}
+
+enum atl_code worker_rbd_inspect(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_ceph ceph;
+    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
+    return code == ATL_OK ? worker_rbd_describe(call, &ceph, err) : code;
 }

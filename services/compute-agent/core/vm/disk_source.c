@@ -22,6 +22,13 @@ static void write_network(const struct compute_volume *volume, struct compute_xm
                           NULL);
     if (network->config != NULL)
         compute_xml_empty(xml, "config", "file", network->config, NULL);
+    if (network->initiator != NULL) {
+        compute_xml_begin(xml, "initiator");
+        compute_xml_empty(xml, "iqn", "name", network->initiator, NULL);
+        compute_xml_end(xml);
+    }
+    if (network->key == NULL)
+        return;
     compute_xml_begin(xml, "auth");
     compute_xml_attr(xml, "username", network->user);
     compute_xml_empty(xml, "secret", "type", "ceph", "usage", volume->secret_usage, NULL);
@@ -67,7 +74,7 @@ static bool contains(const char *from, const char *to, const char *text)
     return memmem(from, (size_t)(to - from), text, strlen(text)) != NULL;
 }
 
-/* Two storages can have images of one name. The secret tells them apart. */
+/* Two storages can have images of one name. The secret tells them apart. A LUN has a URL as its path. */
 bool compute_domain_names_volume(const char *xml, const char *volid, const char *path)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -75,6 +82,9 @@ bool compute_domain_names_volume(const char *xml, const char *volid, const char 
     const char *slash = strrchr(volid, '/');
     const char *name =
         atl_arena_format(&arena, "/%s'", slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1);
+    const char *lun = strncmp(path, "iscsi://", 8) == 0 ? strchr(path + 8, '/') : NULL;
+    if (lun != NULL && strstr(xml, atl_arena_format(&arena, "protocol='iscsi' name='%s'", lun + 1)) != NULL)
+        return true;
     for (const char *disk = strstr(xml, "<disk type='network'"); disk != NULL;
          disk = strstr(disk + 1, "<disk type='network'")) {
         const char *end = strstr(disk, "</source>");

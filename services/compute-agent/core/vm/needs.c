@@ -104,8 +104,9 @@ void compute_vm_volume_needs(struct compute_needs *needs, const char *field, con
     const uint32_t owner = atl_volid_owner(volume);
     if (owner == needs->difference->vmid && needs->difference->owns_volumes)
         return;
-    /* The data of other guests is only for users who may do everything on the storage. */
-    const bool is_foreign = (owner != 0 && owner != needs->difference->vmid) ||
+    /* The data of other guests, which a LUN may hold, is only for users who may do everything on the storage.
+     */
+    const bool is_foreign = (owner != 0 && owner != needs->difference->vmid) || atl_volid_is_lun_name(name) ||
                             strncmp(name, "backup/", 7) == 0 || strncmp(name, "snippets/", 9) == 0;
     compute_needs_storage(needs, field, volume, is_foreign ? whole : reads ? read_only : allocate);
 }

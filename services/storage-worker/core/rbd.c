@@ -1,0 +1,126 @@
+/* See rbd.h. */
+#include "core/rbd.h"
+
+#include <json-c/json.h>
+#include <string.h>
+
+const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS] = {"size", "create_timestamp", "parent"};
+
+/* --- headers: numbers are little-endian, and a text follows its length --- */
+
+struct reader {
+    const uint8_t *at;
+    size_t left;
+    bool is_short;
+};
+
+static uint64_t read_number(struct reader *reader, size_t bytes)
+{
+    uint64_t value = 0;
+    reader->is_short = reader->is_short || reader->left < bytes;
+    if (reader->is_short)
+        return 0;
+    for (size_t i = 0; i < bytes; i++)
+        value |= (uint64_t)reader->at[i] << (8 * i);
+    reader->at += bytes;
+    reader->left -= bytes;
+    return value;
+}
+
+static char *read_text(struct reader *reader, struct atl_arena *arena)
+{
+    const size_t length = read_number(reader, 4);
+    reader->is_short = reader->is_short || reader->left < length;
+    if (reader->is_short)
+        return NULL;
+    reader->at += length;
+    reader->left -= length;
+    return atl_arena_strndup(arena, (const char *)reader->at - length, length);
+}
+
+/* Version 2 has added the namespace. */
+static bool read_parent(struct worker_rbd_header *header, struct reader *reader, struct atl_arena *arena)
+{
+    const uint64_t version = read_number(reader, 1);
+    (void)read_number(reader, 5); /* the oldest version that can read it, and the length */
+    header->parent_pool = (int64_t)read_number(reader, 8);
+    if (version == 2)
+        (void)read_text(reader, arena);
+    header->parent_id = read_text(reader, arena);
+    return (version == 1 || version == 2) && !reader->is_short;
+}
+
+bool worker_rbd_header_read(struct worker_rbd_header *header, const char *key, const uint8_t *value,
+                            size_t size, struct atl_arena *arena)
+{
+    struct reader reader = {.at = value, .left = size};
+    if (strcmp(key, "parent") == 0)
+        return read_parent(header, &reader, arena);
+    if (strcmp(key, "size") == 0) {
+        header->size_bytes = read_number(&reader, 8);
+        header->has_size = true;
+    } else {
+        header->ctime = (int64_t)read_number(&reader, 4); /* the nanoseconds follow */
+    }
+    return size == 8;
+}
+
+/* --- monitors --- */
+
+bool worker_krbd_word_ok(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++)
+        if ((unsigned char)*at <= ' ' || (unsigned char)*at >= 0x7f || *at == ',')
+            return false;
+    return text[0] != '\0';
+}
+
+static size_t count_items(struct json_object *list)
+{
+    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+}
+
+static const char *get_word(struct json_object *object, const char *key)
+{
+    const char *text = json_object_get_string(json_object_object_get(object, key));
+    return text != NULL && worker_krbd_word_ok(text) ? text : "";
+}
+
+static const char *find_address(struct json_object *monitor, const char *protocol)
+{
+    struct json_object *list =
+        json_object_object_get(json_object_object_get(monitor, "public_addrs"), "addrvec");
+    for (size_t i = 0; i < count_items(list); i++)
+        if (strcmp(get_word(json_object_array_get_idx(list, i), "type"), protocol) == 0)
+            return get_word(json_object_array_get_idx(list, i), "addr");
+    return "";
+}
+
+static const char *join_addresses(struct json_object *monitors, const char *protocol, struct atl_arena *arena)
+{
+    enum { MONITORS_MAX = 31 }; /* of the kernel */
+    const char *list = NULL;
+    for (size_t i = 0; i < count_items(monitors) && i < MONITORS_MAX; i++) {
+        const char *address = find_address(json_object_array_get_idx(monitors, i), protocol);
+        if (address[0] == '\0')
+            return NULL;
+        list = atl_arena_format(arena, "%s%s%s", i > 0 ? list : "", i > 0 ? "," : "", address);
+    }
+    return list;
+}
+
+bool worker_monitors_read(const char *json, struct atl_arena *arena, struct worker_monitors *ret_monitors)
+{
+    struct json_object *root = json_tokener_parse(json);
+    struct json_object *list = json_object_object_get(root, "mons");
+    struct worker_monitors monitors = {.fsid = atl_arena_strdup(arena, get_word(root, "fsid")),
+                                       .addresses = join_addresses(list, "v2", arena)};
+    monitors.is_v2 = monitors.addresses != NULL;
+    if (!monitors.is_v2)
+        monitors.addresses = join_addresses(list, "v1", arena);
+    json_object_put(root);
+    if (monitors.addresses == NULL || monitors.fsid[0] == '\0')
+        return false;
+    *ret_monitors = monitors;
+    return true;
+}

@@ -1,0 +1,35 @@
+/* Reads what a Ceph cluster says about its images and its monitors. */
+#ifndef WORKER_CORE_RBD_H
+#define WORKER_CORE_RBD_H
+
+#include "pure/arena.h"
+
+struct worker_rbd_header {
+    bool has_size;
+    uint64_t size_bytes;
+    int64_t ctime;
+    int64_t parent_pool;
+    char *parent_id; /* NULL: the image is not a clone */
+};
+
+/* The keys that a list needs from the object rbd_header.ID. */
+enum { WORKER_RBD_HEADER_KEYS = 3 };
+extern const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS];
+
+/* Adds one value to the header. Returns false if the value has an unknown encoding. */
+bool worker_rbd_header_read(struct worker_rbd_header *header, const char *key, const uint8_t *value,
+                            size_t size, struct atl_arena *arena);
+
+struct worker_monitors {
+    const char *fsid;
+    const char *addresses; /* IP:PORT, divided by commas */
+    bool is_v2;            /* the protocol at these addresses */
+};
+
+/* Reads the JSON of "mon dump". Returns false unless all monitors speak one protocol. */
+bool worker_monitors_read(const char *json, struct atl_arena *arena, struct worker_monitors *ret_monitors);
+
+/* True if the text can be one word or one option in a request to the kernel's rbd driver. */
+bool worker_krbd_word_ok(const char *text);
+
+#endif

@@ -1,0 +1,87 @@
+/* The type rbd: gives QEMU the address of an image, and other programs a device or a file with its content.
+ */
+#include <string.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "drivers/ceph.h"
+#include "drivers/export.h"
+
+static Atoll__Storage__V1__NetworkSource *describe_source(struct worker_call *call,
+                                                          const struct worker_ceph *ceph)
+{
+    Atoll__Storage__V1__NetworkSource *source = pb_storage_network_source_new(call->arena);
+    const char *space = call->settings->namespace_;
+    size_t capacity = 0;
+    pb_storage_network_source_set_protocol(source, "rbd");
+    source->name = atl_arena_format(call->arena, "%s/%s%s%s", ceph->pool, space != NULL ? space : "",
+                                    space != NULL ? "/" : "", call->in->volume);
+    pb_storage_network_source_set_config(source, ceph->monitors == NULL ? ceph->conf : NULL);
+    pb_storage_network_source_set_user(source, ceph->user);
+    pb_storage_network_source_set_key(source, ceph->key);
+    for (char *rest = ceph->monitors != NULL ? atl_arena_strdup(call->arena, ceph->monitors) : NULL;
+         rest != NULL;) {
+        char *name = strsep(&rest, ",");
+        char *colon = strrchr(name, ':');
+        Atoll__Storage__V1__NetworkHost *host = pb_storage_network_host_new(call->arena);
+        if (colon != NULL && (name[0] == '[' ? colon[-1] == ']' : colon == strchr(name, ':'))) {
+            *colon = '\0';
+            host->port = colon + 1;
+        }
+        host->name = name + (name[0] == '[');
+        name[strcspn(name, "]")] = '\0';
+        pb_storage_network_source_add_hosts(source, call->arena, &capacity, host);
+    }
+    return source;
+}
+
+static enum atl_code export_image(struct worker_call *call, const struct worker_ceph *ceph,
+                                  struct atl_error *err)
+{
+    const Atoll__Storage__V1__NetworkSource *source = describe_source(call, ceph);
+    struct json_object *node = json_tokener_parse("{\"driver\":\"rbd\",\"server\":[]}");
+    worker_export_add_option(node, "pool", ceph->pool);
+    worker_export_add_option(node, "namespace", call->settings->namespace_);
+    worker_export_add_option(node, "image", call->in->volume);
+    worker_export_add_option(node, "snapshot", call->in->snapshot);
+    worker_export_add_option(node, "conf", ceph->conf);
+    worker_export_add_option(node, "user", ceph->user);
+    worker_export_add_option(node, "key-secret", ceph->key != NULL ? "key" : NULL);
+    for (size_t i = 0; i < source->n_hosts; i++) {
+        struct json_object *server = json_object_new_object();
+        worker_export_add_option(server, "host", source->hosts[i]->name);
+        worker_export_add_option(server, "port",
+                                 source->hosts[i]->port != NULL ? source->hosts[i]->port : "");
+        (void)json_object_array_add(json_object_object_get(node, "server"), server);
+    }
+    const struct worker_export export = {
+        .node = node, .key = ceph->key, .size_bytes = call->out->volumes[0]->size_bytes};
+    return worker_export_start(call, &export, err);
+}
+
+/* Without krbd, the kernel may refuse an image with features that it lacks. A running export may have users.
+ */
+enum atl_code worker_rbd_activate(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_ceph ceph;
+    enum atl_code code = worker_ceph_connect(call, &ceph, err);
+    if (code == ATL_OK)
+        code = worker_rbd_describe(call, &ceph, err);
+    if (code != ATL_OK)
+        return code;
+    const bool needs_kernel = call->settings->krbd;
+    /* libvirt knows no namespaces, and it tells the storages apart by their keys. */
+    if (call->in->for_qemu && !needs_kernel && call->settings->namespace_ == NULL && ceph.key != NULL) {
+        call->out->network = describe_source(call, &ceph);
+        return ATL_OK;
+    }
+    if (worker_find_mount(call, worker_export_path(call, call->in->volume, call->in->snapshot)) != NULL)
+        return export_image(call, &ceph, err);
+    code = worker_krbd_map(call, &ceph, needs_kernel ? err : NULL);
+    return code == ATL_OK || needs_kernel ? code : export_image(call, &ceph, err);
+}
+
+enum atl_code worker_rbd_deactivate(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = worker_krbd_unmap(call, err);
+    return code == ATL_OK ? worker_export_stop(call, err) : code;
+}

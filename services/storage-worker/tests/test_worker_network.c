@@ -1,0 +1,53 @@
+/* The readers for iSCSI and Ceph. */
+#include <string.h>
+
+#include "atl_test.h"
+#include "atoll/storage/v1/worker.msg.h"
+#include "core/iscsi.h"
+#include "core/rbd.h"
+
+static void a_discovery_yields_no_options(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char listing[] = "[2001:db8::1]:3261,2 iqn.2026-01.org.example:a\n--op=delete:1,1 iqn.b\nsan:3260,1 "
+                     "--logout\nsan eui.02\n";
+    Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();
+    worker_targets_read(listing, &arena, &reply);
+    assert_int_equal(reply.n_findings, 2);
+    assert_string_equal(reply.findings[0]->detail, "[2001:db8::1]:3261");
+    assert_string_equal(reply.findings[1]->detail, "san:3260");
+}
+
+static void a_lun_has_the_id_that_udev_gives_it(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    assert_string_equal(worker_lun_id("naa.6001405abc", &arena), "scsi-36001405abc");
+    assert_string_equal(worker_lun_id("t10.IET     00010001  ", &arena), "scsi-1IET_00010001");
+    assert_null(worker_lun_id("", &arena));
+    assert_string_equal(worker_lun_id_of_name("0.0.12.scsi-36001405abc"), "scsi-36001405abc");
+}
+
+static void the_kernel_gets_one_protocol_for_all_monitors(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct worker_monitors monitors;
+    assert_true(worker_monitors_read(
+        "{'fsid':'f','mons':[{'public_addrs':{'addrvec':[{'type':'v2','addr':'a:3300'},"
+        "{'type':'v1','addr':'a:6789'}]}},{'public_addrs':{'addrvec':[{'type':'v1','addr':'b:6789'}]}}]}",
+        &arena, &monitors));
+    assert_string_equal(monitors.addresses, "a:6789,b:6789");
+    assert_false(monitors.is_v2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_discovery_yields_no_options),
+        cmocka_unit_test(a_lun_has_the_id_that_udev_gives_it),
+        cmocka_unit_test(the_kernel_gets_one_protocol_for_all_monitors),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
