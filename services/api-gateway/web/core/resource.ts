@@ -24,6 +24,7 @@ export interface Resource {
     pool: string;
     template?: number;
     qmpstatus?: string;
+    'pause-reason'?: string;
     lock?: string;
     hastate?: string;
     /** Addresses, separated by commas. */

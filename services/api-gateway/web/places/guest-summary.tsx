@@ -14,6 +14,7 @@ import { closePanel, openPanel } from '../forms/panel';
 import { labelOf, wordFor } from '../forms/schema';
 import { Button } from '../ui/button';
 import { Markdown } from '../ui/markdown';
+import { Note } from '../ui/note';
 import { Card, Facts, Loaded, Meter, Tags } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatBytes, formatPercent } from '../words/format';
@@ -135,9 +136,17 @@ function Notes({ guest, values }: GuestProps & { values: Values }) {
     );
 }
 
+function DiskError({ guest }: GuestProps) {
+    if (guest.qmpstatus !== 'io-error') return null;
+    const reason = guest['pause-reason'] ?? '';
+    const disk = /\w+\d$/.exec(reason)?.[0] ?? '?';
+    return <Note text={t(reason.startsWith('no space') ? 'pausedNoSpace' : 'pausedDiskError', { disk })} />;
+}
+
 export default function GuestSummary({ guest }: GuestProps) {
     return (
         <div class="page">
+            <DiskError guest={guest} />
             <Loaded from={useGuestConfig(guest)}>
                 {(config) => (
                     <div class="cards">

@@ -16,7 +16,8 @@ interface Scan {
 
 const answers = signal<Record<string, string[] | string>>({});
 
-function scansOf({ type, server, username, password, domain, vgname, nodes }: Values): Scan[] {
+function scansOf(values: Values): Scan[] {
+    const { type, server, username, password, domain, vgname, nodes, portal, port, fingerprint } = values;
     const online = resourcesOf('node').find((row) => row.status === 'online');
     const node = splitList(nodes ?? '').at(0) ?? online?.node ?? 'localhost';
     const scan = (kind: string, input: string, column: string, params: Values = {}) => {
@@ -27,7 +28,14 @@ function scansOf({ type, server, username, password, domain, vgname, nodes }: Va
         return [scan('lvm', 'vgname', 'vg'), scan(type, 'thinpool', 'lv', { vg: vgname })];
     }
     if (type === 'lvm' || type === 'lvmthin') return [scan('lvm', 'vgname', 'vg')];
+    if (type === 'zfspool') return [scan('zfs', 'pool', 'pool')];
+    if (['iscsi', 'iscsidirect', 'zfs'].includes(type)) {
+        return portal ? [scan('iscsi', 'target', 'target', { portal })] : [];
+    }
     if (!server) return [];
+    if (type === 'pbs' && username && password) {
+        return [scan(type, 'datastore', 'store', { server, username, password, port, fingerprint })];
+    }
     if (type === 'nfs') return [scan(type, 'export', 'path', { server })];
     if (type === 'glusterfs') return [scan(type, 'volume', 'volname', { server })];
     return type === 'cifs' ? [scan(type, 'share', 'share', { server, username, password, domain })] : [];
@@ -43,8 +51,9 @@ async function run(scan: Scan, set: (name: string, value: string) => void): Prom
             `GET /nodes/{node}/scan/${scan.kind}`,
             scan.params,
         );
-        keep(rows.length > 0 ? rows.map((row) => toText(row[scan.column])) : t('scanEmpty'));
-        if (rows.length === 1) set(scan.input, toText(rows[0][scan.column]));
+        const found = [...new Set(rows.map((row) => toText(row[scan.column])))]; // a target has several portals
+        keep(found.length > 0 ? found : t('scanEmpty'));
+        if (found.length === 1) set(scan.input, found[0]);
     } catch (error) {
         keep(describeError(error));
     }

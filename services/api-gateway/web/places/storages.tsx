@@ -11,17 +11,18 @@ import { scanNotes, scanSuggestions } from './storage-scan';
 
 /** What leads to the data. The form shows only the inputs that the chosen type has. */
 const WHERE = splitList(
-    'program server datastore monhost pool username password keyring export share volume vgname thinpool ' +
-        'fingerprint encryption-key',
+    'program server portal target datastore monhost pool username password keyring export share volume ' +
+        'vgname thinpool base lio_tpg sparse blocksize snapshot-as-volume-chain fingerprint encryption-key',
 );
-const FIXED = ['path', 'datastore', 'export', 'share', 'volume', 'vgname', 'thinpool', 'program'];
+const FIXED = splitList('path datastore export share volume vgname thinpool program portal target');
+const VMS_ONLY = ['glusterfs', 'iscsi', 'iscsidirect', 'zfs'];
 const MOUNTED = ['nfs', 'cifs', 'glusterfs'];
 
 function proposeContent(type: string): string {
     if (type === 'cephfs') return 'backup,iso,vztmpl';
-    const hasFiles = type === 'dir' || MOUNTED.includes(type);
+    const hasFiles = ['dir', 'btrfs', ...MOUNTED].includes(type);
     if (hasFiles && query.value.get('for') === 'backup') return 'backup';
-    return type === 'glusterfs' ? 'images' : 'images,rootdir';
+    return VMS_ONLY.includes(type) ? 'images' : 'images,rootdir';
 }
 
 function propose({ type = 'dir' }: Values): Values {
@@ -30,6 +31,7 @@ function propose({ type = 'dir' }: Values): Values {
         type: 'dir',
         content: proposeContent(type || 'dir'),
         ...(MOUNTED.includes(type) && { format: 'qcow2' }),
+        ...(type === 'zfs' && { iscsiprovider: 'LIO', lio_tpg: 'tpg1' }),
     };
 }
 
@@ -52,7 +54,7 @@ export default function Storages() {
                 initial: propose,
                 first: ['storage', 'type', ...WHERE, 'path', 'content', 'nodes', 'shared'],
                 notes: scanNotes,
-                labels: { storage: labelOf('name'), path: wordFor('type', 'dir') },
+                labels: { storage: labelOf('name'), path: wordFor('type', 'dir'), target: t('iscsiTarget') },
                 suggestions: (values) => ({
                     'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
                     pool: [], // not a pool of guests

@@ -5,6 +5,9 @@ export const t = words(
     {
         addCloudInit: 'Add a cloud-init drive',
         addresses: 'Addresses',
+        pausedDiskError:
+            'The VM is paused after an error of its disk {disk}. Repair the storage, then resume.',
+        pausedNoSpace: 'The VM is paused, because the storage of {disk} is full. Add space, then resume.',
         addressesUnknown: 'The guest does not report them.',
         agent: 'Agent',
         attach: 'Attach',
@@ -84,6 +87,9 @@ export const t = words(
     {
         addCloudInit: 'cloud-init 드라이브 추가',
         addresses: '주소',
+        pausedDiskError:
+            '디스크 {disk}의 오류로 VM이 일시 정지되었습니다. 스토리지를 복구한 뒤 재개하십시오.',
+        pausedNoSpace: '{disk}의 스토리지가 가득 차서 VM이 일시 정지되었습니다. 공간을 늘린 뒤 재개하십시오.',
         addressesUnknown: '게스트가 주소를 알려 주지 않습니다.',
         agent: '에이전트',
         attach: '연결',

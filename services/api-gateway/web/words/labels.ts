@@ -280,6 +280,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     performance: ['Performance', '성능'],
     pigz: ['Gzip threads', 'Gzip 스레드'],
     pool: ['Pool', '풀'],
+    portal: ['Portal', '포털'],
     poolid: ['Pool', '풀'],
     port: ['Port', '포트'],
     power: ['Power', '전원'],
