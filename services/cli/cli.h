@@ -191,6 +191,12 @@ ATL_MUST_CHECK enum atl_code cli_root_open(const struct cli_args *args, const st
 bool cli_root_find_path(const struct cli_args *args, const struct cli_transport *transport,
                         struct atl_buf *ret_json);
 
+/* `pvesm export` and `pvesm import`. */
+bool cli_volume_handles(const struct atl_rpc *rpc);
+ATL_MUST_CHECK enum atl_code cli_volume_run(const struct cli_args *args, const struct cli_transport *local,
+                                            struct atl_arena *arena, struct atl_errors *errors,
+                                            struct atl_error *err);
+
 /* entrance: the JSON answer of Exec, Push or Pull. Returns the folder /proc/PID of init, or -1 after an
  * error. */
 int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err);

@@ -145,6 +145,8 @@ static enum atl_code run_local(struct cli_args *args, const struct cli_transport
     const struct atl_rpc *rpc = args->command->rpc;
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     enum atl_code code = check_options(args, local, arena, err);
+    if (code == ATL_OK && cli_volume_handles(rpc))
+        return cli_volume_run(args, local, arena, errors, err);
     if (code == ATL_OK)
         code = local->call(local->self, rpc, args->params, args->count, &json, errors, err);
     if (code != ATL_OK)

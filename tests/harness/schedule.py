@@ -6,8 +6,9 @@ from typing import NamedTuple
 QUICK_LEVELS = ("unit", "purity", "scenario")
 NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component", "testbed", "debian13", "lab")
 # They assert no time. The longest ones come first, because two run at once.
-GATE_TESTS = ("gate.life", "gate.cluster", "gate.node", "component.bad_input", "component.access", "component.rights",
-              "component.gateway_power", "docs.words", "api.gateway_static", "sim.scenarios", "component.contain")
+GATE_TESTS = ("gate.life", "gate.cluster", "gate.node", "gate.storage", "component.bad_input", "component.access",
+              "component.rights", "component.gateway_power", "docs.words", "api.gateway_static", "sim.scenarios",
+              "component.contain")
 # Seconds for each step of the gate, on a new machine with two cores. They leave five of its 25 minutes free.
 GATE_BUDGET_S = {"packages": 120, "builds": 420, "checks": 180, "unit": 120, "nodes": 360}
 
@@ -80,6 +81,8 @@ LONG = {
     "component.quickstart": LongTest(60, ("deploy/",)),
     "component.sdn_network": LongTest(30, (SDN,)),
     "component.shell_scripts": LongTest(90, ("services/cli/", COMPUTE + "local/", COMPUTE + "core/local/")),
+    "component.storage_iscsi": LongTest(60, (STORAGE + "drivers/", "services/storage-worker/")),
+    "component.storage_tools": LongTest(60, (STORAGE + "content/",)),
     "component.storage_node": LongTest(20, (STORAGE,)),
     "component.storage_types": LongTest(400, (STORAGE, "services/storage-worker/", "tools/storage-plugin/")),
     "component.tasks": LongTest(40, ("common/task/", COMPUTE + "node/")),
@@ -124,6 +127,7 @@ LONG = {
     "lab.lab_ha": LongTest(900),
     "lab.lab_purge": LongTest(900),
     "lab.lab_quickstart": LongTest(600),
+    "lab.lab_iscsi": LongTest(900),
     "lab.lab_storage": LongTest(1100),
 }
 BENCH_S = 120  # of a benchmark that LONG does not name

@@ -6,7 +6,6 @@ import signal
 import subprocess
 import tempfile
 import uuid
-from pathlib import Path
 from typing import Any
 
 from .deploy import Node
@@ -69,8 +68,8 @@ class Ceph:
                                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def up(self) -> None:
-        Path(self.folder, "ceph.conf").write_text(CONF.format(fsid=self.fsid, address=self.address, port=PORT,
-                                                              folder=self.folder))
+        self.run("sh", "-c", 'printf %s "$1" >"$2"', "-",
+                 CONF.format(fsid=self.fsid, address=self.address, port=PORT, folder=self.folder), f"{self.folder}/ceph.conf")
         keyring, monmap = f"{self.folder}/keyring", f"{self.folder}/monmap"
         self.run("ceph-authtool", "--create-keyring", keyring)
         for name, services in CAPS.items():
@@ -81,7 +80,7 @@ class Ceph:
         self.start("mon", "a")
         self.start("mgr", "x")
         osd = str(uuid.uuid4())
-        os.mkdir(f"{self.folder}/osd")
+        self.run("mkdir", f"{self.folder}/osd")
         self.ceph("osd", "new", osd, "0")
         self.run("ceph-osd", "-i", "0", "--mkfs", "--osd-uuid", osd)
         self.start("osd", "0")
@@ -105,7 +104,7 @@ class Ceph:
         return {"type": "cephfs", "fuse": "1", **self.login()}
 
     def login(self) -> dict[str, str]:
-        return {"monhost": self.monhost, "keyring": Path(self.folder, "keyring").read_text()}
+        return {"monhost": self.monhost, "keyring": self.run("cat", f"{self.folder}/keyring")}
 
     def pause_monitor(self, is_paused: bool) -> None:
         self.daemons["mon"].send_signal(signal.SIGSTOP if is_paused else signal.SIGCONT)

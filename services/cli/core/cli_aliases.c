@@ -125,6 +125,8 @@ static const struct alias {
     {"pvesm", "remove", "storage delete", "storage", 0},
     {"pvesm", "extractconfig", "backup extract-config", "volume", 0},
     {"pvesm", "prune-backups", "storage prune", "storage", CLI_FORM_PRUNE},
+    {"pvesm", "export", "storage export", "volume format filename", 0},
+    {"pvesm", "import", "storage import", "volume format filename", 0},
     {"pvesm", "scan nfs", "storage scan-nfs", "server", 0},
     {"pvesm", "scan cifs", "storage scan-cifs", "server", 0},
     {"pvesm", "scan glusterfs", "storage scan-glusterfs", "server", 0},

@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "content/volume_tasks.h"
 #include "core/lun.h"
 #include "storage.h"
 
@@ -607,6 +608,7 @@ void storage_serve_storage(struct storage_agent *agent)
         {"GetVolume", rpc_get_volume},
         {"UpdateVolume", rpc_update_volume},
         {"DeleteVolume", rpc_delete_volume},
+        {"CopyContent", storage_rpc_copy_volume},
         {"Upload", storage_rpc_upload},
     };
     static const struct atl_handler streams[] = {{"Open", storage_rpc_upload_open},

@@ -180,6 +180,7 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
     op->snapshot = params->snapshot != NULL ? atl_arena_strdup(&copy->arena, params->snapshot) : NULL;
     op->options = (struct storage_alloc_options){
         .vmid = params->vmid,
+        .name = params->name != NULL ? atl_arena_strdup(&copy->arena, params->name) : NULL,
         .purpose = strcmp(params->purpose, "rootdir") == 0 ? STORAGE_FOR_ROOTDIR : STORAGE_FOR_IMAGES,
         .format = params->format != NULL ? atl_arena_strdup(&copy->arena, params->format)
                                          : storage_format_to_text(volume->format),

@@ -1,5 +1,6 @@
 /* The method of atoll.local.v1.Storage: the path of a volume that need not exist. */
 #include "atoll/local/v1/local.msg.h"
+#include "content/volume_tasks.h"
 #include "storage.h"
 
 static void find_path(struct storage_job *job)
@@ -29,6 +30,7 @@ static void rpc_path(struct atl_request *request, const ProtobufCMessage *input,
 
 void storage_serve_path(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Path", rpc_path}};
+    static const struct atl_handler handlers[] = {
+        {"Path", rpc_path}, {"Export", storage_rpc_export}, {"Import", storage_rpc_import_stream}};
     atl_bus_serve(agent->bus, &atl_svc_local_v1_Storage, handlers, ATL_COUNT(handlers), agent);
 }

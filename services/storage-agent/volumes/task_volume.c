@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/job.pb-c.h"
 #include "backup/listing.h"
 #include "backup/server.h"
+#include "content/volume_tasks.h"
 #include "download/download.h"
 #include "storage.h"
 #include "transfer/source.h"
@@ -159,10 +160,10 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     return code;
 }
 
-const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
-                                                   {"imgcopy", copy_file},
-                                                   {"prunebackups", storage_prune_task},
-                                                   {"download", storage_download_task},
-                                                   {"ociregistrypull", storage_download_task},
-                                                   {"imageupdate", storage_update_task}};
+const struct atl_task_type storage_task_types[] = {
+    {"imgdel", remove_volume},           {"imgcopy", copy_file},
+    {"volcopy", storage_copy_task},      {"volexport", storage_export_task},
+    {"volimport", storage_import_task},  {"prunebackups", storage_prune_task},
+    {"download", storage_download_task}, {"ociregistrypull", storage_download_task},
+    {"imageupdate", storage_update_task}};
 const size_t storage_task_type_count = ATL_COUNT(storage_task_types);

@@ -1,0 +1,62 @@
+/* Export and Import of atoll.local.v1.Storage: checks the request, and starts the task. */
+#include "atoll/local/v1/local.msg.h"
+#include "atoll/storage/v1/job.msg.h"
+#include "content/volume_tasks.h"
+
+static enum atl_code check_format(struct storage_job *job, const char *text, bool exports,
+                                  bool with_snapshots)
+{
+    const enum storage_format format = storage_stream_format(text);
+    const enum storage_format own = job->volume.format;
+    const bool converts = exports && format == STORAGE_RAW && own != STORAGE_SUBVOL;
+    if (format != own && !converts)
+        return atl_fail(&job->err, ATL_E_INVALID, "format", "'%s' needs the format %s+size", job->volume.name,
+                        own == STORAGE_SUBVOL ? "tar" : storage_format_to_text(own));
+    if (with_snapshots && format != STORAGE_QCOW2)
+        return atl_fail(&job->err, ATL_E_INVALID, "with-snapshots",
+                        "only the format qcow2+size has snapshots");
+    return ATL_OK;
+}
+
+static void start_task(struct storage_job *job, const char *type, Atoll__Storage__V1__StreamJob *spec)
+{
+    if (job->code != ATL_OK) {
+        storage_job_fail(job);
+        return;
+    }
+    spec->storage_cfg = job->config.text;
+    pb_storage_stream_job_set_volid(spec, storage_volume_to_text(&job->volume, &job->arena));
+    storage_task_reply(job->agent, job->request, type, job->volume.storage, &spec->base);
+    storage_job_free(job);
+}
+
+void storage_rpc_export(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Local__V1__ExportRequest *in = (const void *)input;
+    struct storage_job *job = storage_job_of_disk(user, request, input, in->volume);
+    if (job == NULL)
+        return;
+    Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
+    const enum storage_format format = storage_stream_format(in->format);
+    spec.format = in->format;
+    spec.snapshot = in->snapshot;
+    job->code = check_format(job, in->format, true, in->with_snapshots);
+    if (job->code == ATL_OK && in->snapshot != NULL && format != STORAGE_RAW && format != STORAGE_SUBVOL)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "snapshot", "export a snapshot as raw+size");
+    start_task(job, "volexport", &spec);
+}
+
+void storage_rpc_import_stream(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Local__V1__ImportRequest *in = (const void *)input;
+    struct storage_job *job = storage_job_of_disk(user, request, input, in->volume);
+    if (job == NULL)
+        return;
+    Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
+    spec.format = in->format;
+    pb_storage_stream_job_set_allow_rename(&spec, in->allow_rename);
+    job->code = check_format(job, in->format, false, in->with_snapshots);
+    if (job->code == ATL_OK)
+        job->code = storage_check_new_disk(job->storage, &job->volume, "volume", &job->err);
+    start_task(job, "volimport", &spec);
+}

@@ -1,0 +1,51 @@
+/* What the tasks of `pvesm export` and `pvesm import` share; see volume_tasks.h. */
+#include <poll.h>
+#include <string.h>
+
+#include "content/volume_tasks.h"
+#include "io/handover.h"
+
+enum storage_format storage_stream_format(const char *text)
+{
+    enum storage_format format = STORAGE_SUBVOL;
+    ATL_FREE_AT_EXIT char *name = atl_format("%.*s", (int)strcspn(text, "+"), text);
+    return storage_format_from_text(name, &format) && format != STORAGE_TAR ? format : STORAGE_SUBVOL;
+}
+
+enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, size_t size,
+                                 storage_stream_fn *fn, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
+    struct storage_stream stream = {.arena = &arena,
+                                    .job = atoll__storage__v1__stream_job__unpack(&allocator, size, spec),
+                                    .meter.task = task,
+                                    .fd = -1,
+                                    .command = -1,
+                                    .block = atl_arena_alloc(&arena, STORAGE_STREAM_BLOCK_BYTES)};
+    if (stream.job == NULL)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    stream.format = storage_stream_format(stream.job->format);
+    enum atl_code code = atl_handover_accept(
+        atl_handover_path(atl_task_run_dir(task), "storage-agent", atl_task_upid(task), &arena),
+        &stream.command, &stream.fd, err);
+    if (code == ATL_OK)
+        code = storage_volume_parse(stream.job->volid, "volume", &stream.volume, err);
+    if (code == ATL_OK)
+        code = storage_task_target(task, stream.job->storage_cfg, stream.volume.storage, &arena,
+                                   &stream.target, err);
+    if (code == ATL_OK)
+        code = stream.target.driver->activate(stream.target.storage, err);
+    if (code == ATL_OK)
+        code = fn(&stream, err);
+    storage_close_fd(&stream.fd);
+    storage_close_fd(&stream.command);
+    return code;
+}
+
+enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes, struct atl_error *err)
+{
+    if (poll(&(struct pollfd){.fd = stream->command, .events = POLLIN}, 1, 0) > 0)
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the command has ended");
+    return storage_meter_report(&stream->meter, done_bytes, err);
+}

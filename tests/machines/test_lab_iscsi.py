@@ -1,0 +1,116 @@
+#!/usr/bin/python3
+"""The kernel's network disks: open-iscsi with multipath, and krbd. The machine is its own target and Ceph cluster."""
+import os
+import shlex
+import unittest
+import uuid
+from typing import Any, cast
+
+import support_path  # noqa: F401
+from support import lab_image
+from support.ceph import PORT, Ceph
+from support.deploy import guests
+from support.lab import Lab
+from support.skips import require_root
+from support.wait import wait_for
+
+TARGET = "iqn.2026-01.org.example:disks"
+SERVER = f"""set -e
+head -c 4M /dev/urandom >/srv/data.raw; cp /srv/data.raw /srv/lun.raw
+atoll storage upload local --content vztmpl --filename /share/{os.path.basename(guests.TEMPLATE)}
+modprobe -a iscsi_tcp dm-multipath dm-service-time rbd
+systemctl start iscsid multipathd
+targetcli <<END
+set global auto_add_default_portal=false
+/backstores/fileio create one /srv/lun.raw write_back=false
+/iscsi create {TARGET}
+cd /iscsi/{TARGET}/tpg1
+portals/ create 127.0.0.1
+portals/ create 127.0.0.2
+luns/ create /backstores/fileio/one
+set attribute authentication=0 generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0
+exit
+END
+"""
+
+
+class StorageLab(Lab):
+    IMAGE = lab_image.STORAGE
+
+
+lab = cast(Lab, None)
+
+
+def setUpModule() -> None:
+    global lab
+    lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
+    unittest.addModuleCleanup(lab.down)
+    lab.up(1)
+    shell(SERVER)
+
+
+def shell(command: str) -> str:
+    return str(lab.machine(1).run(command, timeout=300)).strip()
+
+
+def do(verb: str, path: str, /, **params: Any) -> Any:
+    rest = lab.rest(lab.machine(1))
+    answer = getattr(rest, verb)(path if path.startswith("/") else f"/nodes/l1/{path}", **params)
+    return rest.wait(answer, 400) if str(answer).startswith("UPID:") else answer
+
+
+class LabCeph(Ceph):
+    """Runs in the machine, and ends with it."""
+
+    def __init__(self) -> None:
+        self.folder, self.fsid, self.address, self.monhost = "/srv/ceph", str(uuid.uuid4()), "127.0.0.1", f"127.0.0.1:{PORT}"
+        shell(f"mkdir {self.folder}")
+
+    def run(self, *command: str) -> str:
+        return shell(f"CEPH_CONF={self.folder}/ceph.conf {shlex.join(command)}")
+
+    def start(self, kind: str, name: str) -> None:
+        shell(f"mkdir -p {self.folder}/{kind}; systemd-run ceph-{kind} -f -i {name} -c {self.folder}/ceph.conf")
+
+
+class Kernel(unittest.TestCase):
+    def test_a_lun_with_two_paths_is_one_volume(self) -> None:
+        self.assertEqual({row["portal"] for row in do("get", "scan/iscsi", portal="127.0.0.1")},
+                         {"127.0.0.1:3260", "127.0.0.2:3260"})
+        do("post", "/storage", storage="san", type="iscsi", portal="127.0.0.1", target=TARGET)
+        volid, = (row["volid"] for row in do("get", "storage/san/content"))
+        shell(f"test -b /dev/disk/by-id/{volid.removeprefix('san:0.0.0.')}")
+        self.assertRegex(do("get", f"storage/san/content/{volid}")["path"], "^/dev/mapper/")
+        do("post", "qemu", vmid=100, memory=32, scsi0=volid, start=1)
+        do("post", "qemu/100/status/stop")
+        shell(f"targetcli /iscsi/{TARGET}/tpg1/portals delete 127.0.0.1 3260; ss -K dst 127.0.0.1:3260")
+        wait_for("the warning", 120, lambda: "1 of 2 paths" in str(do("get", "storage/san/status")), 1)
+        do("post", "qemu/100/move_disk", disk="scsi0", storage="local", format="raw")
+        shell("cmp /srv/data.raw /var/lib/atoll/local/images/100/*.raw")
+        do("delete", "qemu/100")
+        shell("cmp /srv/data.raw /srv/lun.raw")
+
+    def test_guests_use_krbd(self) -> None:
+        ceph = LabCeph()
+        ceph.up()
+        do("post", "/storage", storage="ceph", content="images,rootdir", **ceph.add_pool("vms"))
+        do("post", "lxc", vmid=102, ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", rootfs="ceph:0.03", start=1)
+        self.assertEqual(shell("cat /sys/bus/rbd/devices/*/name"), "vm-102-disk-0")
+        shell("atoll ct exec 102 -- /bin/sh -c 'echo before >/file'")
+        do("post", "lxc/102/snapshot", snapname="one")
+        shell("atoll ct exec 102 -- /bin/sh -c 'echo after >/file'")
+        do("post", "lxc/102/snapshot/one/rollback", start=1)
+        self.assertEqual(shell("atoll ct exec 102 -- cat /file"), "before")
+        do("put", "/storage/ceph", krbd=1)
+        do("post", "qemu", vmid=101, memory=32, scsi0="ceph:0.01", start=1)
+        do("put", "qemu/101/resize", disk="scsi0", size="32M")
+        self.assertEqual(shell("blockdev --getsize64 $(pvesm path ceph:vm-101-disk-0)"), str(32 << 20))
+        for guest in ("qemu/101", "lxc/102"):
+            do("post", f"{guest}/status/stop")
+            do("delete", guest)
+        self.assertEqual(shell("ls /sys/bus/rbd/devices"), "")
+
+
+if __name__ == "__main__":
+    require_root("disk images of the lab")
+    unittest.main(verbosity=2, warnings="ignore")
