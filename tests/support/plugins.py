@@ -1,4 +1,4 @@
-"""Installs the storage plugins `loop` and `strict` on a node."""
+"""Installs the storage plugins `loop`, `strict` and `group` on a node."""
 import os
 import shutil
 
@@ -6,12 +6,13 @@ from .paths import TOP
 
 EXAMPLE = os.path.join(TOP, "tools", "storage-plugin", "loop.py")
 STRICT = os.path.join(TOP, "tests", "support", "strict_plugin.py")
+GROUP = os.path.join(TOP, "tests", "support", "group_plugin.py")
 
 
 def install_plugins(state_dir: str) -> str:
     """Returns the folder of the plugins."""
     folder = os.path.join(state_dir, "storage-worker", "plugins")
     os.makedirs(folder, exist_ok=True)
-    for name, source in (("loop", EXAMPLE), ("loop.py", EXAMPLE), ("strict", STRICT)):
+    for name, source in (("loop", EXAMPLE), ("loop.py", EXAMPLE), ("strict", STRICT), ("group", GROUP)):
         shutil.copy(source, os.path.join(folder, name))
     return folder

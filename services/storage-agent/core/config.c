@@ -203,6 +203,12 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
         storage->type = storage_type_find(storage->type_name);
         apply_settings(storage, storage_settings(storage), arena);
     }
+    for (size_t i = 0; i < config.count; i++) {
+        const char *base = storage_settings(&config.storages[i])->base_;
+        if (base != NULL)
+            config.storages[i].below =
+                storage_config_find(&config, atl_arena_strndup(arena, base, strcspn(base, ":")));
+    }
     config.text = atl_text_decode(text != NULL ? text : "", length, arena, NULL);
     atl_digest(text != NULL ? text : "", length, config.digest);
     *ret_config = config;

@@ -84,8 +84,9 @@ struct storage_definition {
     const char *mountpoint; /* must be mounted for the storage to be active; NULL: no check */
     enum storage_preallocation preallocation;
     enum storage_format default_format;
-    const char *dirs[STORAGE_CONTENTS]; /* folder of each content below path; NULL: none */
-    const char *nodes;                  /* list, or NULL: all */
+    const char *dirs[STORAGE_CONTENTS];     /* folder of each content below path; NULL: none */
+    const char *nodes;                      /* list, or NULL: all */
+    const struct storage_definition *below; /* has the volume of the setting `base`; may be NULL */
     const Atoll__Storage__V1__Entry *entry;
     struct storage_secrets secrets; /* empty after storage_config_read(); see secrets.h */
 };

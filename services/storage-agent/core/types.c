@@ -69,7 +69,7 @@ static const struct storage_type types[] = {
      KEYS(FILE_KEYS, "monhost", "username", "keyring", "subdir", "fs-name", "fuse", "options"), none_fixed,
      STORAGE_MOUNTED},
     {"lvm", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "vgname", "saferemove", "saferemove-stepsize", "tagged_only"), KEYS("vgname"),
+     KEYS(ANY_KEYS, "vgname", "saferemove", "saferemove-stepsize", "tagged_only", "base"), KEYS("vgname"),
      STORAGE_DEVICES},
     {"lvmthin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW, KEYS(ANY_KEYS, "vgname", "thinpool"),
      KEYS("vgname", "thinpool"), STORAGE_DEVICES},
@@ -154,8 +154,8 @@ const char *storage_type_obstacle(const struct storage_type *type, const Atoll__
                                   const char **ret_key)
 {
     *ret_key = "shared";
-    if (config->shared && strncmp(type->name, "lvm", 3) == 0)
-        return "Atoll cannot share a volume group between nodes";
+    if (config->shared && strcmp(type->name, "lvmthin") == 0)
+        return "nodes cannot share a thin pool; use the type lvm";
     return NULL;
 }
 

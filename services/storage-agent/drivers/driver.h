@@ -31,6 +31,8 @@ struct storage_usage {
     bool is_zeroed;
     bool rolls_back_any;
     bool freezes;
+    bool needs_lock;
+    bool wipes;
     char warnings[4][160]; /* each may be empty */
 };
 

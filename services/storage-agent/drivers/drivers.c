@@ -8,6 +8,7 @@
 
 #include "core/lun.h"
 #include "drivers/device.h"
+#include "drivers/group.h"
 #include "drivers/luns.h"
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
@@ -21,6 +22,8 @@ static char state_folder[STORAGE_PATH_MAX];
 
 const struct storage_driver *storage_driver_find(const char *type)
 {
+    if (strcmp(type, "lvm") == 0 || strcmp(type, "plugin") == 0)
+        return storage_driver_group();
     const struct storage_type *known = storage_type_find(type);
     if (known == NULL || known->keys == NULL)
         return NULL;

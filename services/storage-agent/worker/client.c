@@ -8,8 +8,10 @@
 
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
+#include "core/lock.h"
 #include "io/wait.h"
 #include "pure/worker_error.h"
+#include "worker/lock.h"
 #include "worker/worker.h"
 
 enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
@@ -103,13 +105,29 @@ static enum atl_code read_reply(int fd, atomic_uint *progress, struct atl_arena 
     }
 }
 
-enum atl_code storage_worker_send(const char *line, atomic_uint *progress, struct atl_arena *arena,
-                                  Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
+/* The driver gets a copy of `lock`, unless that is -1. */
+static bool send_line(int fd, const char *line, int lock)
+{
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof lock)] = {0};
+    struct iovec part = {.iov_base = atl_pb_borrow(line), .iov_len = strlen(line)};
+    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1};
+    if (lock >= 0) {
+        const struct cmsghdr head = {
+            .cmsg_len = CMSG_LEN(sizeof lock), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+        memcpy(control, &head, sizeof head);
+        memcpy(control + CMSG_LEN(0), &lock, sizeof lock);
+        message.msg_control = control;
+        message.msg_controllen = sizeof control;
+    }
+    return sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)part.iov_len;
+}
+
+static enum atl_code exchange(const char *line, int lock, atomic_uint *progress, struct atl_arena *arena,
+                              Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = connect_worker();
     Atoll__Storage__V1__WorkerReply *reply = NULL;
-    if (fd < 0 || send(fd, line, strlen(line), MSG_NOSIGNAL) != (ssize_t)strlen(line) ||
-        shutdown(fd, SHUT_WR) != 0)
+    if (fd < 0 || !send_line(fd, line, lock) || shutdown(fd, SHUT_WR) != 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker is not available");
     const enum atl_code code = read_reply(fd, progress, arena, &reply, err);
     if (code != ATL_OK)
@@ -121,13 +139,23 @@ enum atl_code storage_worker_send(const char *line, atomic_uint *progress, struc
     return ATL_OK;
 }
 
+enum atl_code storage_worker_send(const char *line, atomic_uint *progress, struct atl_arena *arena,
+                                  Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
+{
+    return exchange(line, -1, progress, arena, ret_reply, err);
+}
+
 enum atl_code storage_worker_call(const struct storage_definition *storage, struct storage_worker_call *call,
                                   struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena own = {0};
     struct atl_error cause = {0};
     Atoll__Storage__V1__WorkerReply *reply = NULL;
-    enum atl_code code = storage_health_read(storage, STORAGE_LAST, NULL, err);
+    struct storage_usage usage = {0};
+    ATL_CLEANUP(storage_lock_release) struct storage_lock lock = {.turn = -1, .tool = -1};
+    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
+    if (code == ATL_OK && usage.needs_lock && storage_verb_needs_lock(call->verb))
+        code = storage_lock_acquire(storage, &lock, err);
     if (code != ATL_OK)
         return code;
     Atoll__Storage__V1__WorkerRequest *request = storage_worker_request(storage, call->verb, &own);
@@ -140,8 +168,8 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     request->has_vmid = call->vmid != 0;
     request->read_only = request->has_read_only = call->read_only;
     request->for_qemu = request->has_for_qemu = call->for_qemu;
-    code = storage_worker_send(storage_worker_encode(request, &own), call->progress,
-                               call->arena != NULL ? call->arena : &own, &reply, &cause);
+    code = exchange(storage_worker_encode(request, &own), lock.tool, call->progress,
+                    call->arena != NULL ? call->arena : &own, &reply, &cause);
     call->reply = call->arena != NULL ? reply : NULL;
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "storage '%s': %s", storage->id, cause.text);
 }

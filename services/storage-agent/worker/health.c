@@ -66,6 +66,8 @@ static struct storage_usage usage_of(const Atoll__Storage__V1__WorkerStatus *sta
                                   .rolls_back_any =
                                       status->rollback != NULL && strcmp(status->rollback, "any") == 0,
                                   .freezes = status->freezes,
+                                  .needs_lock = status->needs_lock,
+                                  .wipes = status->wipes,
                                   .has_clones = status->clones};
     for (size_t i = 0; i < status->n_warnings && i < ATL_COUNT(usage.warnings); i++)
         (void)atl_copy(usage.warnings[i], sizeof usage.warnings[i], status->warnings[i]); /* may be cut */
@@ -137,9 +139,28 @@ static bool wait_for_probe(const struct health *health)
     return health->answered_at != 0;
 }
 
+/* The status of the storage below connects its disks. That storage has no base, so the recursion ends. */
+static enum atl_code activate_base(const struct storage_definition *storage, struct atl_error *err)
+{
+    const struct storage_definition *below = storage->below;
+    const char *base = storage_settings(storage)->base_;
+    struct atl_error cause = {0};
+    if (base == NULL)
+        return ATL_OK;
+    if (below == NULL || storage_access_of(below) != STORAGE_DEVICES ||
+        storage_settings(below)->base_ != NULL)
+        (void)atl_fail(&cause, ATL_E_STATE, NULL, "its base '%s' is not on a storage with LUNs", base);
+    else if (storage_check_usable(below, storage_driver_node(), STORAGE_CONTENTS, NULL, &cause) == ATL_OK &&
+             storage_health_read(below, STORAGE_LAST, NULL, &cause) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: %s", storage->id, cause.text);
+}
+
 enum atl_code storage_health_read(const struct storage_definition *storage, enum storage_freshness freshness,
                                   struct storage_usage *ret_usage, struct atl_error *err)
 {
+    if (activate_base(storage, err) != ATL_OK)
+        return ATL_E_STATE;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *line = storage_worker_encode(storage_worker_request(storage, "status", &arena), &arena);
     (void)pthread_mutex_lock(&lock);

@@ -28,6 +28,8 @@ static const struct verb {
     {"snapshot", VOLUME | SNAPSHOT | CHANGES},
     {"rollback", VOLUME | SNAPSHOT | CHANGES},
     {"delete-snapshot", VOLUME | SNAPSHOT | CHANGES},
+    {"wipe", VOLUME | CHANGES},
+    {"unprotect", VOLUME | CHANGES},
     {"protect", VOLUME | CHANGES},
     {"clone", VOLUME | TO},
 };

@@ -93,8 +93,12 @@ enum atl_code worker_run(struct worker_call *call, const struct worker_tool *too
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     struct atl_error error = {0};
-    const struct atl_process_options options = {
-        .argv = tool->argv, .env = tool->env, .capture = ATL_PROCESS_CAPTURE_MAX, .timeout = tool->timeout};
+    const struct atl_process_options options = {.argv = tool->argv,
+                                                .env = tool->env,
+                                                .capture = ATL_PROCESS_CAPTURE_MAX,
+                                                .timeout = tool->timeout,
+                                                .stdin_fd =
+                                                    call->lock /* lvm closes all other descriptors */};
     worker_expect(tool->timeout);
     const enum atl_code code = atl_process_run(&options, &output, &errors, &error);
     worker_expect(0);

@@ -18,6 +18,7 @@ struct worker_call {
     const char *run_dir;    /* RUN/storage-worker */
     const char *state_dir;  /* STATE/storage-worker */
     const char *credential; /* NULL: the storage has none */
+    int lock; /* >0: the lock of a shared storage, which stays held while a process has this file */
     size_t volume_capacity; /* of out->volumes */
 };
 

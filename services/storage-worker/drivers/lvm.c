@@ -2,6 +2,7 @@
 #include "drivers/lvm.h"
 
 #include <string.h>
+#include <unistd.h>
 
 enum { WORDS_MAX = 24 };
 /* The limit for a change is long, because a killed lvm can leave a device suspended. */
@@ -164,6 +165,33 @@ static enum atl_code find_target(struct worker_call *call, const struct worker_l
                : atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
 }
 
+/* Device mapper doubles the hyphens of a name. */
+static const char *mapped_name(const struct worker_call *call, const char *name)
+{
+    char *mapped = atl_arena_alloc(call->arena, 2 * strlen(name) + 1);
+    for (char *to = mapped; *name != '\0'; name++) {
+        *to++ = *name;
+        if (*name == '-')
+            *to++ = '-';
+    }
+    return mapped;
+}
+
+/* Another node may have removed or renamed a volume that was active here. lvm does not know that device. */
+static enum atl_code remove_stale_device(struct worker_call *call, struct atl_error *err)
+{
+    if (!call->settings->shared || call->settings->vgname == NULL || call->in->snapshot != NULL)
+        return ATL_OK;
+    const char *path =
+        atl_arena_format(call->arena, "/dev/mapper/%s-%s", mapped_name(call, call->settings->vgname),
+                         mapped_name(call, call->in->volume));
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"dmsetup", "remove", strrchr(path, '/') + 1, NULL},
+        .package = "dmsetup",
+        .timeout = REPORT_TIMEOUT};
+    return access(path, F_OK) == 0 ? worker_run(call, &tool, NULL, err) : ATL_OK;
+}
+
 enum atl_code worker_lvm_activate(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_lv *lv = NULL;
@@ -171,8 +199,12 @@ enum atl_code worker_lvm_activate(struct worker_call *call, struct atl_error *er
     if (code != ATL_OK)
         return code;
     call->out->path = device_of(call, lv->name);
+    if (lv->is_active && call->settings->shared) /* another node may have grown it */
+        return WORKER_LVM(call, err, "lvchange", "--refresh", worker_lvm_full_name(call, lv->name));
     if (lv->is_active)
         return ATL_OK;
+    if (remove_stale_device(call, err) != ATL_OK)
+        return ATL_E_CONFLICT;
     return WORKER_LVM(call, err, "lvchange", "--activate=y", "--ignoreactivationskip",
                       worker_lvm_full_name(call, lv->name));
 }
@@ -181,6 +213,9 @@ enum atl_code worker_lvm_deactivate(struct worker_call *call, struct atl_error *
 {
     const struct worker_lv *lv = NULL;
     const enum atl_code code = find_target(call, &lv, err);
+    const bool is_unknown = code == ATL_E_ABSENT || (code == ATL_OK && !lv->is_active);
+    if (is_unknown && remove_stale_device(call, err) != ATL_OK)
+        return ATL_E_CONFLICT;
     if (code != ATL_OK || !lv->is_active)
         return code;
     return WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name));

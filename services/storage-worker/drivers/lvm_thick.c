@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/utsname.h>
 
 #include "drivers/lvm.h"
 #include "io/fs.h"
@@ -26,6 +27,8 @@ static enum atl_code lvm_status(struct worker_call *call, struct atl_error *err)
     pb_storage_worker_status_set_total_bytes(status, total_bytes);
     pb_storage_worker_status_set_used_bytes(status, total_bytes - free_bytes);
     pb_storage_worker_status_set_avail_bytes(status, free_bytes);
+    pb_storage_worker_status_set_needs_lock(status, call->settings->shared);
+    pb_storage_worker_status_set_wipes(status, call->settings->shared && call->settings->saferemove);
     return ATL_OK;
 }
 
@@ -39,11 +42,31 @@ static enum atl_code lvm_scan(struct worker_call *call, struct atl_error *err)
     return code;
 }
 
+/* Marks a volume that this host has not completed yet. */
+static const char *draft_tag(const struct worker_call *call)
+{
+    struct utsname host = {0};
+    (void)uname(&host); /* it cannot fail */
+    return atl_arena_format(call->arena, "atoll-from-%s.", host.nodename);
+}
+
+/* A node that returns after a failure removes its drafts. Another node may use the same name by then. */
+static bool is_foreign_draft(const struct worker_call *call, const struct worker_lv *lv)
+{
+    return strncmp(lv->name, "new-", 4) == 0 && strstr(lv->tags, "atoll-from-") != NULL &&
+           strstr(lv->tags, draft_tag(call)) == NULL;
+}
+
 /* The tag is the one that tagged_only selects. The agent clears the start of the volume. */
 static enum atl_code lvm_create(struct worker_call *call, struct atl_error *err)
 {
     if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
         return ATL_E_INVALID;
+    if (call->settings->shared)
+        return WORKER_LVM(call, err, "lvcreate", "--yes", "--wipesignatures=y", "--setautoactivation=n",
+                          "--size", worker_lvm_size(call), "--addtag",
+                          atl_arena_format(call->arena, "pve-vm-%" PRIu32, call->in->vmid), "--addtag",
+                          draft_tag(call), "--name", call->in->volume, call->settings->vgname);
     return WORKER_LVM(call, err, "lvcreate", "--yes", "--wipesignatures=y", "--size", worker_lvm_size(call),
                       "--addtag", atl_arena_format(call->arena, "pve-vm-%" PRIu32, call->in->vmid), "--name",
                       call->in->volume, call->settings->vgname);
@@ -65,24 +88,41 @@ static enum atl_code write_zeros(const struct worker_call *call, uint64_t size_b
     return ATL_OK;
 }
 
-/* The deactivation fails if a guest has the volume open. */
-static enum atl_code overwrite(struct worker_call *call, const struct worker_lv *lv, struct atl_error *err)
+static enum atl_code lvm_unprotect(struct worker_call *call, struct atl_error *err)
 {
-    enum atl_code code = worker_lvm_deactivate(call, err);
-    if (code == ATL_OK && !lv->is_writable)
-        code = WORKER_LVM(call, err, "lvchange", "--permission=rw", worker_lvm_full_name(call, lv->name));
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code != ATL_OK || lv->is_writable)
+        return code;
+    return WORKER_LVM(call, err, "lvchange", "--permission=rw", worker_lvm_full_name(call, lv->name));
+}
+
+/* The deactivation fails if a guest has the volume open. */
+static enum atl_code lvm_wipe(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code == ATL_OK)
+        code = worker_lvm_deactivate(call, err);
+    if (code == ATL_OK && !lv->is_writable && !call->settings->shared)
+        code = lvm_unprotect(call, err);
     if (code == ATL_OK)
         code = worker_lvm_activate(call, err);
     return code == ATL_OK ? write_zeros(call, lv->size_bytes, err) : code;
 }
 
+/* On a shared group, the agent has sent `wipe` before it took the lock. */
 static enum atl_code lvm_remove(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
     enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code == ATL_OK && call->settings->saferemove)
-        code = overwrite(call, lv, err);
+    if (code == ATL_OK && is_foreign_draft(call, lv))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "another node is creating '%s'", lv->name);
+    if (code == ATL_OK && call->settings->saferemove && !call->settings->shared)
+        code = lvm_wipe(call, err);
     return code == ATL_OK ? WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, lv->name))
                           : code;
 }
@@ -93,6 +133,8 @@ const struct worker_verb worker_lvm[] = {{"status", lvm_status},
                                          {"inspect", worker_lvm_inspect},
                                          {"create", lvm_create},
                                          {"remove", lvm_remove},
+                                         {"wipe", lvm_wipe},
+                                         {"unprotect", lvm_unprotect},
                                          {"resize", worker_lvm_resize},
                                          {"rename", worker_lvm_rename},
                                          {"activate", worker_lvm_activate},

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -86,10 +87,25 @@ static enum atl_code run_locked(struct worker_call *call, worker_verb_fn *fn, st
     return code;
 }
 
+/* Returns the descriptor that comes with the first byte of the request, or 0. */
+static int receive_lock(void)
+{
+    int lock = 0;
+    char byte = 0;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof lock)] = {0};
+    struct iovec part = {.iov_base = &byte, .iov_len = 1};
+    struct msghdr message = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+    if (recvmsg(STDIN_FILENO, &message, MSG_PEEK | MSG_CMSG_CLOEXEC) > 0 && message.msg_controllen > 0)
+        memcpy(&lock, control + CMSG_LEN(0), sizeof lock);
+    return lock;
+}
+
 static enum atl_code serve(struct worker_call *call, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     (void)alarm(REQUEST_WITHIN_S);
+    call->lock = receive_lock();
     if (!atl_fs_read_fd(STDIN_FILENO, REQUEST_MAX_BYTES, &text))
         return atl_fail(err, ATL_E_INVALID, NULL, "cannot read the request: %s", strerror(errno));
     (void)alarm(0);

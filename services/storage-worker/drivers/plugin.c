@@ -92,6 +92,8 @@ enum atl_code worker_call_plugin(struct worker_call *call, struct atl_error *err
                                NULL};
     const struct atl_process_options options = {.argv = argv,
                                                 .env = env,
+                                                .pass = &call->lock,
+                                                .pass_count = call->lock > 0,
                                                 .input = request.data,
                                                 .input_size = request.length,
                                                 .on_output = on_output,

@@ -1,0 +1,49 @@
+/* See group.h. */
+#include "drivers/group.h"
+
+#include <pthread.h>
+
+#include "worker/lock.h"
+
+/* Overwriting takes long, so it runs before the removal and without the lock. */
+static enum atl_code group_remove(const struct storage_definition *storage,
+                                  const struct storage_volume *volume, bool *ret_existed,
+                                  struct atl_error *err)
+{
+    struct storage_usage usage = {0};
+    struct atl_error cause = {0};
+    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, &cause);
+    if (code == ATL_OK && usage.wipes && volume->base)
+        code = storage_worker_call(
+            storage, &(struct storage_worker_call){.verb = "unprotect", .volume = volume->file}, &cause);
+    if (code == ATL_OK && usage.wipes)
+        code = storage_worker_call(
+            storage, &(struct storage_worker_call){.verb = "wipe", .volume = volume->file}, &cause);
+    if (code != ATL_OK && code != ATL_E_ABSENT)
+        return atl_fail(err, code, NULL, "%s", cause.text);
+    return storage_driver_device.remove(storage, volume, ret_existed, err);
+}
+
+/* A storage that has failed must not keep the other nodes waiting. */
+static void group_tidy(const struct storage_definition *storage)
+{
+    if (storage->shared)
+        storage_lock_tidy(storage);
+    storage_driver_device.tidy(storage);
+}
+
+static struct storage_driver driver;
+
+static void make_driver(void)
+{
+    driver = storage_driver_device;
+    driver.remove = group_remove;
+    driver.sweep = driver.tidy = group_tidy;
+}
+
+const struct storage_driver *storage_driver_group(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, make_driver);
+    return &driver;
+}
