@@ -56,7 +56,8 @@ class Bench:
         self.ceph.run("rbd", "create", "--size=1G", "vms/peer")
         self.compare("create", "POST", lambda n: f"storage/ceph/content?vmid=200&filename=vm-200-disk-{n}&size=1G",
                      lambda n: f"create --size=1G vms/peer{n}")
-        self.compare("snapshot", "POST", lambda n: f"qemu/100/snapshot?snapname=snap{n}", lambda n: f"snap create vms/peer@s{n}")
+        self.compare("snapshot", "POST", lambda n: f"qemu/100/snapshot?snapname=snap{n}",
+                     lambda n: f"snap create vms/peer@s{n}")
         self.compare("clone", "POST", lambda n: f"qemu/101/clone?newid={300 + n}",
                      lambda n: f"clone vms/base-101-disk-0@__base__ vms/clone{n}")
         self.compare("delete", "DELETE", lambda n: f"storage/ceph/content/vm-200-disk-{n}", lambda n: f"rm vms/peer{n}")

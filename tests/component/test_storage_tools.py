@@ -48,7 +48,8 @@ def shell(script: str, check: bool = True) -> subprocess.CompletedProcess[str]:
 
 def copy(volid: str, target: str, rest: Rest | None = None) -> None:
     storage, name = volid.split(":")
-    env.rest.wait((rest or env.rest).post(env.path("storage", storage, "content", name.replace("/", "%2F")), target=target), 300)
+    path = env.path("storage", storage, "content", name.replace("/", "%2F"))
+    env.rest.wait((rest or env.rest).post(path, target=target), 300)
 
 
 class Volumes(unittest.TestCase):
@@ -132,7 +133,8 @@ class FullStorage(unittest.TestCase):
         env.make_vm(110, virtio1="small:0.015625,format=raw")
         self.addCleanup(do, "post", "qemu", 110, "status", "stop")
         env.wait_for_agent(110, 300)
-        script = "sleep 2; head -c 8388608 /dev/urandom >/dev/data; dd if=/dev/data of=/dev/vdb bs=64k conv=fsync && md5sum /dev/data"
+        script = ("sleep 2; head -c 8388608 /dev/urandom >/dev/data; "
+                  "dd if=/dev/data of=/dev/vdb bs=64k conv=fsync && md5sum /dev/data")
         pid = do("post", "qemu", 110, "agent", "exec", command=["/bin/sh", "-c", script])["pid"]
         wait_for("the pause", 120, lambda: status().get("qmpstatus") == "io-error", 0.2)
         self.assertEqual(status()["pause-reason"], "no space for virtio1")

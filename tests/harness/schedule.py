@@ -98,6 +98,7 @@ LONG = {
     "testbed.associate": LongTest(50, (GATEWAY + "cluster.c", CONFIG + "cluster/join/")),
     "testbed.backup_moves": LongTest(220, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
     "testbed.cluster": LongTest(480, (CONFIG + "cluster/", "common/member/")),
+    "testbed.copy_volume": LongTest(30, (STORAGE + "content/task_copy.c", STORAGE + "transfer/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.failover": LongTest(200, (*HA, COMPUTE + "disks/", COMPUTE + "replica/")),
     "testbed.life_mixed": LongTest(200, (STORAGE,)),

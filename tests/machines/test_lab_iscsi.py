@@ -85,8 +85,8 @@ class Kernel(unittest.TestCase):
         do("post", "qemu/100/status/stop")
         shell(f"targetcli /iscsi/{TARGET}/tpg1/portals delete 127.0.0.1 3260; ss -K dst 127.0.0.1:3260")
         wait_for("the warning", 120, lambda: "1 of 2 paths" in str(do("get", "storage/san/status")), 1)
-        do("post", "qemu/100/move_disk", disk="scsi0", storage="local", format="raw")
-        shell("cmp /srv/data.raw /var/lib/atoll/local/images/100/*.raw")
+        do("post", "qemu/100/clone", newid=110, full=1, storage="local", format="raw")
+        shell("cmp /srv/data.raw /var/lib/atoll/local/images/110/*.raw")
         do("delete", "qemu/100")
         shell("cmp /srv/data.raw /srv/lun.raw")
 

@@ -70,7 +70,7 @@ export function stateOf(resource: Resource): string {
     if (resource.template) return 'template';
     if (resource.maintenance && resource.status === 'online') return 'maintenance';
     const halted = ['paused', 'suspended', 'io-error'].includes(resource.qmpstatus ?? '');
-    return resource.status === 'running' && halted ? 'paused' : resource.status;
+    return ['running', 'io-error'].includes(resource.status) && halted ? 'paused' : resource.status;
 }
 
 export function splitTags(tags: string): string[] {
