@@ -19,8 +19,9 @@ class Copy(unittest.TestCase):
         self.addCleanup(testbed.down)
         testbed.up(2)
         testbed.make_cluster()
+        testbed.upload_images()
         rest, content, data = testbed.rest(1), "/nodes/n1/storage/local/content", os.urandom(1 << 20)
-        source, target = (Path(testbed.node(i).state_dir, "local/images", NAME) for i in (1, 2))
+        source, target = (Path(f"/proc/{testbed.node(i).init_pid()}/root/srv/local/images", NAME) for i in (1, 2))
         rest.post(content, vmid=100, filename=NAME, size="1M")
         source.write_bytes(data)
 
