@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backup/server.h"
+#include "core/chain.h"
 #include "core/lun.h"
 #include "core/secrets.h"
 #include "drivers/mounted.h"
@@ -157,6 +158,8 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
         return job->code;
     if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
         (job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
+         (job->volume.is_plain && job->volume.format == STORAGE_QCOW2 &&
+          !storage_type_has_chains(job->storage->type_name)) ||
          storage_volume_is_lun(&job->volume) != storage_type_has_luns(job->storage->type_name) ||
          job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES)))
         job->code =

@@ -81,13 +81,19 @@ class Step:
         life = self.life
         name = f"s{self.chance.randrange(3)}"
         has_memory = self.is_vm and life.state == "running" and self.chance.random() < 0.4
+        return self.take_snapshot(name, has_memory)
+
+    def take_snapshot(self, name: str, has_memory: bool) -> Life:
+        life = self.life
         return self.do(life.but(snapshots={**life.snapshots, name: Snapshot(life.disks, has_memory)}), "post", "snapshot",
                        snapname=name, **({"vmstate": 1} if has_memory else {}))
 
     def rollback(self) -> Life | None:
         if not self.life.snapshots:
             return None
-        name = self.some_snapshot()
+        return self.roll_back_to(self.some_snapshot())
+
+    def roll_back_to(self, name: str) -> Life:
         saved = self.life.snapshots[name]
         return self.do(self.life.with_disks(saved.disks).but(state="running" if saved.has_memory else "stopped"), "post",
                        f"snapshot/{name}/rollback")

@@ -1,6 +1,9 @@
 """The kinds of storage on which a life can run. A new storage type adds a class here."""
 import contextlib
 import os
+import subprocess
+import tempfile
+from pathlib import Path
 from typing import Any
 
 from support.ceph import Ceph
@@ -12,7 +15,7 @@ STORAGES = ("one", "two")
 
 class Folders:
     """Two local dir storages."""
-    is_shared = False
+    is_shared = has_chains = False
 
     def __init__(self, testbed: Testbed, pool: str, clean_up: contextlib.ExitStack) -> None:
         self.testbed, self.pool, self.clean_up = testbed, pool, clean_up
@@ -68,6 +71,32 @@ class Mixed(Strict):
         (Folders if self.has_files(volid.split(":")[0]) else Strict).export(self, node, volid, target)
 
 
+class Chains(Folders):
+    """Two shared storages of tests/support/group_plugin.py, with qcow2 chains."""
+    is_shared = has_chains = True
+
+    def settings(self, name: str) -> dict[str, Any]:
+        for node in self.testbed.numbers():
+            install_plugins(self.testbed.node(node).state_dir)
+        os.mkdir(os.path.join(self.pool, name))
+        return {"type": "plugin", "program": "group", "path": os.path.join(self.pool, name), "shared": 1,
+                "snapshot-as-volume-chain": 1}
+
+    def has_files(self, _name: str) -> bool:
+        return False
+
+    def export(self, _node: int, volid: str, target: str) -> None:
+        """Reads the shared disks as another node would, from the highest layer down by the headers."""
+        storage, name = volid.split(":")
+        folder = Path(self.pool, storage)
+        layers = sorted(folder.glob(f"layer-*.{name}"), key=lambda path: int(path.name.split(".")[0][6:]))
+        with tempfile.TemporaryDirectory(dir=self.pool) as links:
+            for layer in (folder / name, *layers):
+                Path(links, layer.name).symlink_to(layer / "data")
+            subprocess.run(["qemu-img", "convert", "-U", "-f", "qcow2" if name.endswith(".qcow2") else "raw", "-O", "raw",
+                            Path(links, layers[-1].name if layers else name), target], check=True)
+
+
 class Rbd(Folders):
     """Two pools of a Ceph cluster on the third node, which has no guests."""
     is_shared = True
@@ -91,4 +120,4 @@ class Rbd(Folders):
         self.ceph.run("rbd", "export", "--no-progress", f"{pool}/{name.split('/')[-1]}", target)
 
 
-KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "rbd": Rbd}
+KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "chain": Chains, "rbd": Rbd}

@@ -78,7 +78,7 @@ class World:
         wait_for_api(f"guest {life.vmid} to be unlocked", LIMIT_S, is_quiet, 0.05)
 
     def format_on(self, storage: str) -> str:
-        return "qcow2" if self.storages.has_files(storage) else "raw"
+        return "qcow2" if self.storages.has_files(storage) or self.storages.has_chains else "raw"
 
     # --- the comparison ---
 

@@ -14,6 +14,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/move/vm.h"
+#include "core/vm/disk_source.h"
 #include "core/vm/memory_image.h"
 #include "disks/operation.h"
 #include "guest/crash.h"
@@ -199,6 +200,9 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
     /* A linked clone loses its base when it migrates. */
     const char *here = compute_domain_move_firmware(compute_move_xml_without_bases(xml, &worker->arena),
                                                     machine->ovmf_code, &worker->arena);
+    for (size_t i = 0; i < machine->volume_count; i++) /* a chain may have another highest layer now */
+        if (machine->volumes[i].block && strcmp(machine->volumes[i].format, "qcow2") == 0)
+            here = compute_domain_set_source(here, &machine->volumes[i], &worker->arena);
     return worker->driver->volumes->restore(worker->hypervisor, path, here, err);
 }
 

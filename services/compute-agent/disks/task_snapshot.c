@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "disks/operation.h"
+#include "disks/chain.h"
 #include "guest/crash.h"
 #include "io/random.h"
 #include "pure/volid.h"
@@ -65,6 +65,8 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
     struct atl_error error = {0};
     const char *node = NULL;
     enum atl_code code = find_open_image(worker, volid, &node, err);
+    if (code == ATL_OK)
+        code = compute_vm_merge_layer(worker, volid, snapshot_name(worker), err);
     if (code != ATL_OK)
         return code;
     if (node == NULL)
@@ -74,6 +76,20 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
     if (code == ATL_OK || strstr(error.text, "does not exist") != NULL)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
+}
+
+/* Lets the guest continue, after an interrupted merge can no longer leave a stale layer. */
+static enum atl_code settle_layers(struct compute_vm_task *worker, const struct atl_section *section,
+                                   struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    if (section == NULL || !compute_vm_has_layers(worker))
+        return ATL_OK;
+    for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
+         disk++)
+        if (disk->role == COMPUTE_DISK_DATA && atl_volid_owner(disk->volid) == worker->spec->vmid)
+            code = compute_vm_settle_layer(worker, disk->volid, snapshot_name(worker), err);
+    return code == ATL_OK ? compute_vm_thaw(worker, err) : code;
 }
 
 static enum atl_code delete_snapshot(struct compute_vm_task *worker, struct atl_error *err)
@@ -95,6 +111,12 @@ static enum atl_code delete_snapshot(struct compute_vm_task *worker, struct atl_
     return compute_vm_write_config(worker, err);
 }
 
+static enum atl_code settle_deletion(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const enum atl_code code = settle_layers(worker, find_snapshot(worker), err);
+    return code == ATL_OK ? delete_snapshot(worker, err) : code;
+}
+
 static enum atl_code check_deletion(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct compute_snapshots snapshots = compute_file_snapshots(&worker->file);
@@ -107,7 +129,7 @@ static enum atl_code check_deletion(struct compute_vm_task *worker, struct atl_e
 }
 
 const struct compute_vm_operation compute_vm_delete_snapshot_operation = {
-    .name = "vm-delsnapshot", .lock = "snapshot-delete", .check = check_deletion, .settle = delete_snapshot};
+    .name = "vm-delsnapshot", .lock = "snapshot-delete", .check = check_deletion, .settle = settle_deletion};
 
 enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
                                               struct atl_error *err)
@@ -130,7 +152,7 @@ static enum atl_code check_disk(struct compute_vm_task *worker, const struct com
         if (compute_disk_can_snapshot(disk, info->snapshots) && !is_transient)
             return ATL_OK;
         reason = is_transient ? "has snapshot=1" : "cannot have snapshots; move it to the format qcow2";
-        if (!is_transient && info->grows_outside)
+        if (!is_transient && info->grows_outside && info->snapshots == NULL)
             reason = "is on a storage without snapshots";
         if (compute_volume_is_base(disk->volid))
             reason = "is a read-only base volume";
@@ -173,6 +195,9 @@ static enum atl_code snapshot_disks(struct compute_vm_task *worker, enum compute
         else if (code == ATL_OK)
             code =
                 compute_guest_snapshot_volume(&worker->guest, step, disk->volid, snapshot_name(worker), err);
+        if (code == ATL_OK && disk->role == COMPUTE_DISK_DATA)
+            code = step == COMPUTE_VOLUME_DRAFT ? compute_vm_seal_layer(worker, disk, err)
+                                                : compute_vm_switch_layer(worker, disk->volid, err);
         if (code == ATL_OK && step == COMPUTE_VOLUME_SNAPSHOT) {
             atl_task_log(worker->task, "%s: took the snapshot of '%s'", disk->name, disk->volid);
             compute_crash_at_step(worker->task, "vm-snapshot-disk");
@@ -216,7 +241,9 @@ static enum atl_code settle_snapshot(struct compute_vm_task *worker, struct atl_
     const struct atl_section *section = find_snapshot(worker);
     if (section != NULL && compute_section_settings(section, &worker->arena)->snapstate == NULL)
         return ATL_OK;
-    enum atl_code code = compute_vm_thaw(worker, err);
+    enum atl_code code = settle_layers(worker, section, err);
+    if (code == ATL_OK)
+        code = compute_vm_thaw(worker, err);
     return code == ATL_OK ? delete_snapshot(worker, err) : code;
 }
 

@@ -45,6 +45,12 @@ struct compute_volume_driver {
     /* Starts to copy the backing image of a disk into its volume. mirror_progress() follows this job too. */
     enum atl_code (*pull)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
                           struct atl_error *err);
+    /* Puts an existing layer on a disk; see compute_layer_xml(). */
+    enum atl_code (*add_layer)(void *self, uint32_t vmid, const char *xml, struct atl_error *err);
+    /* Starts to merge a layer into the one below. path is NULL for the highest, whose job is like a mirror.
+     */
+    enum atl_code (*merge_layer)(void *self, uint32_t vmid, const char *target, const char *path,
+                                 struct atl_error *err);
     /* Gives libvirt the key of the volume's network source. It forgets the key when it restarts. */
     enum atl_code (*set_secret)(void *self, const struct compute_volume *volume, struct atl_error *err);
     /* Runs a QMP command that takes a copy of the descriptor: getfd or add-fd. */

@@ -100,6 +100,35 @@ static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target,
     return code;
 }
 
+static enum atl_code libvirt_add_layer(void *self, uint32_t vmid, const char *xml, struct atl_error *err)
+{
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
+    if (code != ATL_OK)
+        return code;
+    virDomainSnapshotPtr snapshot = virDomainSnapshotCreateXML(
+        domain, xml,
+        VIR_DOMAIN_SNAPSHOT_CREATE_DISK_ONLY | VIR_DOMAIN_SNAPSHOT_CREATE_NO_METADATA |
+            VIR_DOMAIN_SNAPSHOT_CREATE_REUSE_EXT | VIR_DOMAIN_SNAPSHOT_CREATE_ATOMIC);
+    if (snapshot == NULL)
+        return compute_libvirt_fail(err, "cannot switch to the new layer");
+    (void)virDomainSnapshotFree(snapshot);
+    return ATL_OK;
+}
+
+static enum atl_code libvirt_merge_layer(void *self, uint32_t vmid, const char *target, const char *path,
+                                         struct atl_error *err)
+{
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    const unsigned int flags =
+        VIR_DOMAIN_BLOCK_COMMIT_SHALLOW |
+        (path != NULL ? VIR_DOMAIN_BLOCK_COMMIT_RELATIVE : VIR_DOMAIN_BLOCK_COMMIT_ACTIVE);
+    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
+    if (code == ATL_OK && virDomainBlockCommit(domain, target, NULL, path, 0, flags) < 0)
+        return compute_libvirt_fail(err, "cannot start the merge");
+    return code;
+}
+
 /* Another task may define the secret at the same time. */
 static virSecretPtr find_secret(virConnectPtr connection, const char *usage)
 {
@@ -148,6 +177,8 @@ const struct compute_volume_driver compute_libvirt_volumes = {
     .mirror_progress = libvirt_mirror_progress,
     .end_mirror = libvirt_end_mirror,
     .pull = libvirt_pull,
+    .add_layer = libvirt_add_layer,
+    .merge_layer = libvirt_merge_layer,
     .set_secret = libvirt_set_secret,
     .qmp_with_fd = libvirt_qmp_with_fd,
 };

@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/vm/disks.h"
+#include "core/vm/layers.h"
 #include "move/crash.h"
 #include "move/hooks.h"
 #include "move/module.h"
@@ -96,7 +97,8 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
             return atl_fail(err, ATL_E_STATE, volume->name,
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
                             volume->volid);
-        volume->has_native_snapshots = info->snapshots != NULL && strcmp(info->snapshots, "native") == 0;
+        volume->has_native_snapshots =
+            info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 || info->grows_outside);
         volume->path = info->path;
         volume->format = info->format;
         volume->size_bytes = info->size_bytes;
@@ -312,9 +314,11 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     return planned;
 }
 
-/* The copy of a linked clone has no base. */
+/* The copy of a linked clone has no base. The target finds the layers of a chain by itself. */
 static char *describe_domain(struct compute_move_source *source, const char *xml)
 {
+    if (compute_domain_has_layers(xml))
+        return compute_move_xml_without_bases(xml, &source->worker.arena);
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move != COMPUTE_MOVE_NONE &&
             compute_volume_is_linked(source->input.volumes[i].volid))

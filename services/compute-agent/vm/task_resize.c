@@ -36,13 +36,14 @@ static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t
 }
 
 /* The storage may round *size_bytes up. */
-static enum atl_code grow_on_storage(struct compute_vm_task *worker, char *volid, uint64_t *size_bytes,
-                                     struct atl_error *err)
+static enum atl_code grow_on_storage(struct compute_vm_task *worker, char *volid, bool is_open,
+                                     uint64_t *size_bytes, struct atl_error *err)
 {
     Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
     const ProtobufCMessage *output = NULL;
     request.volid = volid;
     request.size_bytes = *size_bytes;
+    pb_storage_resize_request_set_is_open(&request, is_open);
     enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
                                        &worker->arena, &output, err);
     if (code == ATL_OK)
@@ -50,8 +51,9 @@ static enum atl_code grow_on_storage(struct compute_vm_task *worker, char *volid
     return code;
 }
 
-static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid, bool grows_outside,
-                                 uint64_t *size_bytes, struct atl_error *err)
+static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid,
+                                 const Atoll__Storage__V1__VolumeInfo *info, uint64_t *size_bytes,
+                                 struct atl_error *err)
 {
     enum compute_state state = COMPUTE_STOPPED;
     enum compute_bus bus = COMPUTE_IDE;
@@ -59,15 +61,15 @@ static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid, bo
     char target[8];
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     const bool is_open = state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index);
-    if (code == ATL_OK && (grows_outside || !is_open))
-        code = grow_on_storage(worker, volid, size_bytes, err);
+    if (code == ATL_OK && (info->grows_outside || !is_open))
+        code = grow_on_storage(worker, volid, is_open, size_bytes, err);
     if (code != ATL_OK || !is_open)
         return code;
     compute_disk_target(worker->file.main->config, bus, index, target);
     compute_vm_remove_invalid_bitmaps(worker);
     struct atl_error cause = {0};
     code = worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, *size_bytes, &cause);
-    if (code == ATL_OK || !grows_outside)
+    if (code == ATL_OK || !info->grows_outside || strcmp(info->format, "raw") != 0)
         return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
     atl_task_warn(worker->task, "the volume has grown, but the guest sees that only after its next start: %s",
                   cause.text);
@@ -81,7 +83,7 @@ static enum atl_code set_size(struct compute_vm_task *worker, Atoll__Qemu__V1__D
 {
     const uint64_t now_bytes = info->size_bytes;
     enum atl_code code = size_bytes > now_bytes || info->grows_outside
-                             ? grow_volume(worker, drive->file, info->grows_outside, &size_bytes, err)
+                             ? grow_volume(worker, drive->file, info, &size_bytes, err)
                              : ATL_OK;
     if (code != ATL_OK)
         return code;

@@ -84,7 +84,7 @@ static Atoll__Storage__V1__OnNodeRowFormats *formats_of(const struct storage_def
     formats->default_ = atl_arena_strdup(arena, storage_format_to_text(storage->default_format));
     formats->supported = atl_arena_array(arena, char *, STORAGE_FORMATS);
     for (uint32_t i = 0; storage->type != NULL && i < STORAGE_FORMATS; i++) {
-        if ((storage->type->formats & 1U << i) != 0)
+        if ((storage->formats & 1U << i) != 0)
             formats->supported[formats->n_supported++] = atl_arena_strdup(arena, storage_format_to_text(i));
     }
     return formats;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.msg.h"
+#include "core/chain.h"
 #include "core/types.h"
 #include "pure/lines.h"
 #include "pure/storage_map.h"
@@ -165,6 +166,11 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
     }
     storage->preallocation = preallocation_of(config->preallocation);
     storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
+    storage->formats = type != NULL ? type->formats : 0;
+    if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name)) {
+        storage->formats |= 1U << STORAGE_QCOW2;
+        storage->default_format = STORAGE_QCOW2;
+    }
     if (config->format != NULL)
         (void)storage_format_from_text(config->format, &storage->default_format);
     storage->nodes = config->nodes;

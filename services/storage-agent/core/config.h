@@ -83,6 +83,7 @@ struct storage_definition {
     bool create_subdirs;
     const char *mountpoint; /* must be mounted for the storage to be active; NULL: no check */
     enum storage_preallocation preallocation;
+    uint32_t formats; /* those of the type, and qcow2 for chains */
     enum storage_format default_format;
     const char *dirs[STORAGE_CONTENTS];     /* folder of each content below path; NULL: none */
     const char *nodes;                      /* list, or NULL: all */

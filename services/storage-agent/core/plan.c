@@ -32,12 +32,15 @@ static enum atl_code choose_format(const struct storage_definition *storage,
         format = named;
     if (options->format != NULL && !storage_format_from_text(options->format, &format))
         return atl_fail(err, ATL_E_INVALID, "format", "'%s' is not a volume format", options->format);
-    if (options->format_is_wish && format != STORAGE_SUBVOL && (storage->type->formats & 1U << format) == 0)
-        format = storage->default_format;
+    /* Only the disks of VMs can be chains. */
+    const bool is_disk = options->purpose == STORAGE_FOR_IMAGES;
+    const uint32_t formats = is_disk ? storage->formats : storage->type->formats;
+    if (options->format_is_wish && format != STORAGE_SUBVOL && (formats & 1U << format) == 0)
+        format = (formats & 1U << storage->default_format) != 0 ? storage->default_format : STORAGE_RAW;
     if (has_ending && format != named)
         return atl_fail(err, ATL_E_INVALID, "format", "format '%s' does not match the name '%s'",
                         options->format, options->name);
-    if ((storage->type->formats & 1U << format) == 0)
+    if ((formats & 1U << format) == 0)
         return atl_fail(err, ATL_E_INVALID, "format", "storage '%s' cannot create volumes of format '%s'",
                         storage->id, storage_format_to_text(format));
     if (format == STORAGE_SUBVOL && options->purpose != STORAGE_FOR_ROOTDIR)
@@ -78,13 +81,15 @@ static enum atl_code plan_size(const struct storage_alloc_options *options, enum
     return ATL_OK;
 }
 
-/* `file` has an extension, which a plain name loses. */
+/* `file` has an extension, which a plain name loses unless it is qcow2. */
 static bool name_volume(struct storage_volume *volume, char *file)
 {
     if (!volume->is_plain)
         return storage_volume_of_file(STORAGE_IMAGES, volume->vmid, file, volume);
-    *strrchr(file, '.') = '\0';
-    return storage_volume_of_plain(file, volume);
+    const bool is_image = volume->format == STORAGE_QCOW2;
+    if (!is_image)
+        *strrchr(file, '.') = '\0';
+    return storage_volume_of_plain(file, volume) && is_image == (volume->format == STORAGE_QCOW2);
 }
 
 enum atl_code storage_plan_alloc(const struct storage_definition *storage,

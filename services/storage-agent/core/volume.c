@@ -237,7 +237,8 @@ bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume
     const char *owner = strchr(file, '-') + 1;
     const size_t used = parse_vmid(owner, &volume.vmid);
     if (used == 0 || owner[used] != '-' || owner[used + 1] == '\0' ||
-        storage_format_of_name(STORAGE_IMAGES, file, &volume.format))
+        (storage_format_of_name(STORAGE_IMAGES, file, &volume.format) &&
+         strcmp(strrchr(file, '.'), ".qcow2") != 0))
         return false;
     (void)atl_copy(volume.file, sizeof volume.file, file); /* fits: storage_file_name_ok */
     (void)atl_copy(volume.name, sizeof volume.name, file);

@@ -78,7 +78,7 @@ struct storage_volume {
     enum storage_format format;
     uint32_t vmid; /* owner; 0: none */
     bool base;     /* a template's disk */
-    bool is_plain; /* the name has neither folder nor extension */
+    bool is_plain; /* the name has no folder, and no extension but .qcow2 */
 };
 
 /*

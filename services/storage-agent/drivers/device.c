@@ -121,7 +121,8 @@ static enum atl_code device_prepare(const struct storage_definition *storage,
                                     const struct storage_volume *volume,
                                     struct storage_preparation *preparation, struct atl_error *err)
 {
-    const struct storage_hold hold = {preparation->snapshot, preparation->holder_pid, preparation->for_qemu};
+    const struct storage_hold hold = {
+        .snapshot = preparation->snapshot, .pid = preparation->holder_pid, .for_qemu = preparation->for_qemu};
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     const enum atl_code code = storage_holders_add(storage, volume, &hold, preparation->arena, &reply, err);
     if (code != ATL_OK)

@@ -86,13 +86,16 @@ struct storage_preparation {
     struct atl_arena *arena;
     const char *path; /* NULL: the volume's usual path */
     Atoll__Storage__V1__NetworkSource *network;
+    Atoll__Storage__V1__VolumeLayer **layers;
+    size_t layer_count;
 };
 
 /* How guests reach a volume, and what it supports; see VolumeInfo in volume.proto. */
 struct storage_location {
     const char *path;
-    const char *kind;      /* "file", "block", "folder", "network" */
-    const char *snapshots; /* "internal", "copy", "native"; NULL: none */
+    const char *kind;       /* "file", "block", "folder", "network" */
+    const char *snapshots;  /* "internal", "copy", "native"; NULL: none */
+    bool snapshots_need_vm; /* the volume of a container has none */
     bool linkable;
     bool grows_outside;
     bool freezes;
@@ -111,6 +114,11 @@ struct storage_source {
     int base_fd; /* the base of a linked clone, if the image needs it */
     enum storage_format base_format;
     const char *snapshot; /* the internal snapshot to read, or NULL */
+    /* The layers below fd, the lowest first. A caller that can read them gives room for STORAGE_LAYERS_MAX.
+     */
+    int *lower_fds;
+    size_t lower_count;
+    uint64_t image_bytes; /* of a chain; otherwise 0 */
 };
 
 struct storage_replica_driver; /* drivers/replica.h */
@@ -178,6 +186,9 @@ struct storage_driver {
                             bool *ret_existed, struct atl_error *err);
     enum atl_code (*grow)(const struct storage_definition *storage, const struct storage_volume *volume,
                           uint64_t size_bytes, uint64_t *ret_size, struct atl_error *err);
+    /* Replaces grow() while a guest has the volume open, and leaves an image in it alone. May be NULL. */
+    enum atl_code (*make_room)(const struct storage_definition *storage, const struct storage_volume *volume,
+                               uint64_t size_bytes, uint64_t *ret_size, struct atl_error *err);
 
     /* Does not block and does not check that the volume exists. The texts live in the arena. */
     struct storage_location (*locate)(const struct storage_definition *storage,

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/chain.h"
 #include "core/lun.h"
 #include "drivers/device.h"
 #include "drivers/group.h"
@@ -22,7 +23,7 @@ static char state_folder[STORAGE_PATH_MAX];
 
 const struct storage_driver *storage_driver_find(const char *type)
 {
-    if (strcmp(type, "lvm") == 0 || strcmp(type, "plugin") == 0)
+    if (storage_type_has_chains(type))
         return storage_driver_group();
     const struct storage_type *known = storage_type_find(type);
     if (known == NULL || known->keys == NULL)

@@ -3,12 +3,13 @@
 
 #include <pthread.h>
 
+#include "drivers/chain.h"
 #include "worker/lock.h"
 
 /* Overwriting takes long, so it runs before the removal and without the lock. */
-static enum atl_code group_remove(const struct storage_definition *storage,
-                                  const struct storage_volume *volume, bool *ret_existed,
-                                  struct atl_error *err)
+enum atl_code storage_group_remove(const struct storage_definition *storage,
+                                   const struct storage_volume *volume, bool *ret_existed,
+                                   struct atl_error *err)
 {
     struct storage_usage usage = {0};
     struct atl_error cause = {0};
@@ -37,7 +38,7 @@ static struct storage_driver driver;
 static void make_driver(void)
 {
     driver = storage_driver_device;
-    driver.remove = group_remove;
+    chain_extend_driver(&driver);
     driver.sweep = driver.tidy = group_tidy;
 }
 

@@ -104,8 +104,8 @@ static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *
 static enum atl_code fill_volume(struct storage_copy *copy, struct atl_error *err)
 {
     if (copy->source_format != STORAGE_QCOW2 || copy->slot.volume.format != STORAGE_QCOW2 ||
-        copy->probed_name == NULL || !storage_source_is_trusted(copy->source) ||
-        !storage_source_is_plain_qcow2(copy->source))
+        copy->slot.device_bytes != 0 || copy->probed_name == NULL ||
+        !storage_source_is_trusted(copy->source) || !storage_source_is_plain_qcow2(copy->source))
         return convert_image(copy, err);
     struct storage_folder_copy control = {.cancel = &copy->cancel,
                                           .progress = &copy->progress,

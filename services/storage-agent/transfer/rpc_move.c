@@ -469,6 +469,10 @@ static enum atl_code reserve_volume(struct storage_copy *copy, const struct stor
 {
     struct storage_plan plan;
     enum atl_code code = storage_plan_alloc(copy->storage, options, &plan, err);
+    if (code == ATL_OK && plan.volume.is_plain && plan.volume.format == STORAGE_QCOW2)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "storage '%s' takes a qcow2 disk from another node only while the VM runs",
+                        copy->storage->id);
     return code == ATL_OK ? copy->driver->reserve(copy->storage, &plan, &copy->slot, err) : code;
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/chain.h"
 #include "transfer/copy_job.h"
 #include "transfer/run.h"
 #include "volumes/snapshot_view.h"
@@ -46,8 +47,13 @@ static enum atl_code run_convert(struct storage_copy *copy, const struct storage
                             "-p",       atl_arena_format(arena, "-r%" PRIu64, copy->limit_bytes_s),
                             "-O",       storage_format_to_text(copy->slot.volume.format)};
     size_t count = 6 + storage_copy_target_options(copy, argv + 6);
-    int fds[4] = {source->fd, copy->slot.fd, source->base_fd};
+    int fds[4 + STORAGE_LAYERS_MAX] = {source->fd, copy->slot.fd, source->base_fd};
     unsigned int fd_count = source->base_fd >= 0 ? 3 : 2;
+    for (size_t i = 0; i < source->lower_count; i++) {
+        backing = atl_arena_format(arena, ",\"backing\":%s",
+                                   image_options(STORAGE_QCOW2, 3 + (int)fd_count, backing, arena));
+        fds[fd_count++] = source->lower_fds[i];
+    }
     const char *image = image_options(op->volume.format, 3, backing, arena);
     if (source->snapshot != NULL)
         argv[count++] = "-U"; /* a running guest does not change its snapshots */
@@ -102,15 +108,22 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
                        : convert_image(copy, source);
 }
 
+static void close_source(struct storage_source *source)
+{
+    storage_close_fd(&source->fd);
+    storage_close_fd(&source->base_fd);
+    while (source->lower_count > 0)
+        storage_close_fd(&source->lower_fds[--source->lower_count]);
+}
+
 static void clone_volume(struct storage_copy *copy)
 {
     const struct clone_op *op = copy->op;
-    struct storage_source source = {.fd = -1, .base_fd = -1};
+    struct storage_source source = {.fd = -1, .base_fd = -1, .lower_fds = (int[STORAGE_LAYERS_MAX]){0}};
     enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, &copy->err);
     if (code == ATL_OK)
         code = copy_data(copy, &source);
-    storage_close_fd(&source.fd);
-    storage_close_fd(&source.base_fd);
+    close_source(&source);
     if (code == ATL_OK)
         code = copy->driver->commit(copy->storage, &copy->slot, &copy->err);
     if (code != ATL_OK)
@@ -120,15 +133,16 @@ static void clone_volume(struct storage_copy *copy)
 /* A device gets its size before the copy, and the volume may have been resized since the snapshot. */
 static enum atl_code measure_snapshot(const struct clone_op *op, uint64_t *size_bytes, struct atl_error *err)
 {
-    struct storage_source source = {.fd = -1, .base_fd = -1};
+    struct storage_source source = {.fd = -1, .base_fd = -1, .lower_fds = (int[STORAGE_LAYERS_MAX]){0}};
     enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, err);
     const off_t end = code == ATL_OK && op->volume.format == STORAGE_RAW ? lseek(source.fd, 0, SEEK_END) : 0;
+    if (source.image_bytes != 0)
+        *size_bytes = source.image_bytes;
     if (end > 0)
         *size_bytes = (uint64_t)end;
     if (code == ATL_OK && source.snapshot != NULL)
         code = storage_snapshot_view_measure(source.fd, source.snapshot, size_bytes, err);
-    storage_close_fd(&source.fd);
-    storage_close_fd(&source.base_fd);
+    close_source(&source);
     return code;
 }
 

@@ -18,7 +18,8 @@ static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
         storage_driver_find(storage->type_name)->locate(storage, volume, arena);
     pb_storage_volume_info_copy_path(out, arena, info->path[0] != '\0' ? info->path : location.path);
     pb_storage_volume_info_copy_kind(out, arena, location.kind);
-    pb_storage_volume_info_copy_snapshots(out, arena, location.snapshots);
+    pb_storage_volume_info_copy_snapshots(
+        out, arena, container && location.snapshots_need_vm ? NULL : location.snapshots);
     pb_storage_volume_info_set_linkable(out, location.linkable);
     pb_storage_volume_info_set_grows_outside(out, location.grows_outside);
     pb_storage_volume_info_set_freezes(out, location.freezes);
@@ -68,6 +69,8 @@ static void inspect_volume(struct storage_job *job)
         return;
     Atoll__Storage__V1__VolumeInfo *info = (void *)job->output;
     info->network = preparation.network;
+    info->layers = preparation.layers;
+    info->n_layers = preparation.layer_count;
     if (preparation.path != NULL)
         pb_storage_volume_info_set_path(info, preparation.path);
 }
@@ -173,7 +176,9 @@ static void resize_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__ResizeRequest *params = (const void *)job->input;
     uint64_t size = 0;
-    job->code = job->driver->grow(job->storage, &job->volume, params->size_bytes, &size, &job->err);
+    const bool makes_room = params->is_open && job->driver->make_room != NULL;
+    job->code = (makes_room ? job->driver->make_room : job->driver->grow)(
+        job->storage, &job->volume, params->size_bytes, &size, &job->err);
     Atoll__Storage__V1__ResizeReply *reply = pb_storage_resize_reply_new(&job->arena);
     reply->size_bytes = size;
     job->output = &reply->base;
@@ -289,7 +294,7 @@ static void describe_storage(struct storage_job *job, Atoll__Storage__V1__CheckR
     reply->default_format = atl_arena_strdup(&job->arena, storage_format_to_text(storage->default_format));
     reply->format = atl_arena_array(&job->arena, char *, STORAGE_FORMATS);
     for (uint32_t i = 0; storage->type != NULL && i < STORAGE_FORMATS; i++) {
-        if ((storage->type->formats & 1U << i) != 0)
+        if ((storage->formats & 1U << i) != 0)
             reply->format[reply->n_format++] = atl_arena_strdup(&job->arena, storage_format_to_text(i));
     }
 }

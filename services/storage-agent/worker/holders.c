@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/chain.h"
 #include "io/process.h"
 #include "worker/worker.h"
 
@@ -135,6 +136,8 @@ enum atl_code storage_holders_add(const struct storage_definition *storage,
     *ret_reply = call.reply;
     if (call.reply->network != NULL)
         return ATL_OK;
+    if (hold->is_brief)
+        return futimens(record, NULL) == 0 ? ATL_OK : fail_record(err);
     return add_holder(record, hold->pid != 0 ? describe_process((pid_t)hold->pid, arena) : "guest", arena,
                       err);
 }
@@ -165,6 +168,30 @@ void storage_holders_release(const struct storage_volume *volume)
     ATL_CLOSE_AT_EXIT int record = access(path, F_OK) == 0 ? storage_lock_record(path, true) : -1;
     if (record >= 0 && write_holders(record, read_holders(record, "guest", &arena)))
         (void)futimens(record, NULL); /* LINGER_S counts from now */
+}
+
+void storage_holders_release_layers(const struct storage_volume *volume)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_layer layer;
+    DIR *stream = opendir(folder_of(volume->storage, &arena));
+    if (stream == NULL)
+        return;
+    for (const struct dirent *entry = readdir(stream); entry != NULL; entry = readdir(stream))
+        if (storage_layer_read(volume, entry->d_name, &layer))
+            storage_holders_release(&layer.device);
+    (void)closedir(stream);
+}
+
+enum atl_code storage_holders_keep(const struct storage_volume *volume, const struct storage_hold *hold,
+                                   struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_CLOSE_AT_EXIT int record = storage_lock_record(record_of(volume, NULL, &arena), true);
+    if (record < 0)
+        return fail_record(err);
+    return add_holder(record, hold->pid != 0 ? describe_process((pid_t)hold->pid, &arena) : "guest", &arena,
+                      err);
 }
 
 static enum atl_code deactivate(const struct storage_definition *storage, const char *path,

@@ -61,6 +61,7 @@ struct storage_hold {
     const char *snapshot; /* may be NULL */
     uint32_t pid;         /* this process holds it until it exits; 0: the guest holds it */
     bool for_qemu;
+    bool is_brief; /* nobody holds it; the caller opens it at once */
 };
 /* Activates the volume. The reply lives in the arena. */
 ATL_MUST_CHECK enum atl_code storage_holders_add(const struct storage_definition *storage,
@@ -74,6 +75,11 @@ ATL_MUST_CHECK enum atl_code storage_holders_open(const struct storage_definitio
                                                   int *ret_fd, struct atl_error *err);
 /* The guest no longer holds the volume. */
 void storage_holders_release(const struct storage_volume *volume);
+/* The guest no longer holds the layers of the volume (core/chain.h). */
+void storage_holders_release_layers(const struct storage_volume *volume);
+/* Adds a holder to a volume that the caller has open. */
+ATL_MUST_CHECK enum atl_code storage_holders_keep(const struct storage_volume *volume,
+                                                  const struct storage_hold *hold, struct atl_error *err);
 /* Deactivates the volume now. Errors: ATL_E_CONFLICT it is open. */
 ATL_MUST_CHECK enum atl_code storage_holders_evict(const struct storage_definition *storage,
                                                    const struct storage_volume *volume, const char *snapshot,

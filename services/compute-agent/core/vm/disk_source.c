@@ -57,9 +57,9 @@ void compute_disk_source_write(const struct compute_volume *volume, bool keeps_o
         write_slice(volume->slice_bytes, xml);
     /*
      * Otherwise libvirt resets the image's owner when the source domain of a migration ends, and the migrated
-     * guest loses access (decision 0011).
+     * guest loses access (decision 0011). Each node has its own file for a device.
      */
-    if (keeps_owner && volume->network == NULL)
+    if (keeps_owner && !volume->block && volume->network == NULL)
         compute_xml_empty(xml, "seclabel", "model", "dac", "relabel", "no", NULL);
     compute_xml_end(xml);
 }

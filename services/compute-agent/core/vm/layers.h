@@ -1,0 +1,14 @@
+/* Finds the layers of qcow2 chains on devices in the XML of a domain. Pure. */
+#ifndef COMPUTE_CORE_VM_LAYERS_H
+#define COMPUTE_CORE_VM_LAYERS_H
+
+#include "pure/arena.h"
+
+/* True if a disk is a qcow2 image on a device. */
+bool compute_domain_has_layers(const char *xml);
+/* Returns the target ("sda") of the disk that has this device in its chain, or NULL. */
+const char *compute_domain_target_of(const char *xml, const char *path, struct atl_arena *arena);
+/* Returns the snapshot that puts an existing layer on one disk, and leaves the other disks alone. */
+const char *compute_layer_xml(const char *xml, const char *target, const char *path, struct atl_arena *arena);
+
+#endif

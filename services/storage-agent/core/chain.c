@@ -1,0 +1,64 @@
+/* See chain.h. */
+#include "core/chain.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX "layer-"
+
+enum { TABLES_SHARE = 2048, RESERVE_BYTES = 2 << 20, EXTENT_BYTES = 4 << 20, NUMBER_DIGITS_MAX = 9 };
+
+bool storage_type_has_chains(const char *type)
+{
+    return strcmp(type, "lvm") == 0 || strcmp(type, "plugin") == 0;
+}
+
+bool storage_layer_name(const struct storage_volume *volume, uint32_t number, const char *snapshot,
+                        struct storage_layer *ret_layer)
+{
+    struct storage_layer layer = {.device = *volume, .number = number};
+    if (snprintf(layer.device.file, sizeof layer.device.file, PREFIX "%" PRIu32 ".%s.%s", number, snapshot,
+                 volume->file) >= (int)sizeof layer.device.file ||
+        !atl_copy(layer.snapshot, sizeof layer.snapshot, snapshot))
+        return false;
+    (void)atl_copy(layer.device.name, sizeof layer.device.name, layer.device.file); /* it is larger */
+    *ret_layer = layer;
+    return true;
+}
+
+bool storage_layer_read(const struct storage_volume *volume, const char *device,
+                        struct storage_layer *ret_layer)
+{
+    char snapshot[STORAGE_SNAPSHOT_NAME_MAX] = "";
+    uint32_t number = 0;
+    if (strcmp(device, volume->file) == 0) {
+        *ret_layer = (struct storage_layer){.device = *volume};
+        return true;
+    }
+    if (strncmp(device, PREFIX, strlen(PREFIX)) != 0)
+        return false;
+    const char *at = device + strlen(PREFIX);
+    const size_t digits = strspn(at, "0123456789");
+    if (digits == 0 || digits > NUMBER_DIGITS_MAX || at[0] == '0' || at[digits] != '.')
+        return false;
+    for (; *at != '.'; at++)
+        number = number * 10 + (uint32_t)(*at - '0');
+    const size_t length = strcspn(++at, ".");
+    if (length == 0 || length >= sizeof snapshot || at[length] != '.' ||
+        strcmp(at + length + 1, volume->file) != 0)
+        return false;
+    memcpy(snapshot, at, length);
+    return storage_layer_name(volume, number, snapshot, ret_layer);
+}
+
+uint64_t storage_layer_device_bytes(uint64_t image_bytes)
+{
+    return (image_bytes + image_bytes / TABLES_SHARE + RESERVE_BYTES + 511) / 512 * 512;
+}
+
+uint64_t storage_layer_image_bytes(uint64_t device_bytes)
+{
+    const uint64_t rest = device_bytes > RESERVE_BYTES ? device_bytes - RESERVE_BYTES : 0;
+    const uint64_t most = rest - rest / (TABLES_SHARE + 1);
+    return most >= EXTENT_BYTES ? most / EXTENT_BYTES * EXTENT_BYTES : most;
+}

@@ -1,0 +1,187 @@
+/* Finds and opens the layers of a volume; see chain.h. */
+#include "drivers/chain.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "transfer/run.h"
+#include "transfer/zeros.h"
+
+enum { HEAD_BYTES = 4096, WORDS_MAX = 12 };
+
+static int by_number(const void *a, const void *b)
+{
+    const uint32_t left = ((const struct chain_link *)a)->layer.number;
+    const uint32_t right = ((const struct chain_link *)b)->layer.number;
+    return left < right ? -1 : left > right;
+}
+
+enum atl_code chain_read(const struct storage_definition *storage, const struct storage_volume *volume,
+                         struct chain *chain, struct atl_error *err)
+{
+    struct storage_worker_call call = {.verb = "list", .arena = &chain->arena};
+    size_t capacity = 0;
+    chain->storage = storage;
+    const enum atl_code code = storage_worker_call(storage, &call, err);
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
+        const Atoll__Storage__V1__WorkerVolume *found = call.reply->volumes[i];
+        struct chain_link link = {.fd = -1, .info = {.size_bytes = found->size_bytes, .ctime = found->ctime}};
+        if (found->name == NULL || !storage_layer_read(volume, found->name, &link.layer))
+            continue;
+        link.info.used_bytes = found->used_bytes;
+        chain->links = atl_arena_grow(&chain->arena, chain->links, chain->count, &capacity, sizeof link);
+        chain->links[chain->count++] = link;
+    }
+    if (chain->count > 1)
+        qsort(chain->links, chain->count, sizeof *chain->links, by_number);
+    if (chain->count == 0 || chain->links[0].layer.number != 0)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", storage->id, volume->file);
+    if (chain->count > STORAGE_LAYERS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "'%s' has too many layers", volume->file);
+    return ATL_OK;
+}
+
+void chain_done(struct chain *chain)
+{
+    for (size_t i = 0; i < chain->count; i++)
+        storage_close_fd(&chain->links[i].fd);
+    atl_arena_done(&chain->arena);
+}
+
+size_t chain_find(const struct chain *chain, const char *snapshot)
+{
+    size_t at = chain->count - 1;
+    while (at > 0 && strcmp(chain->links[at].layer.snapshot, snapshot) != 0)
+        at--;
+    return at;
+}
+
+size_t chain_top(const struct chain *chain, size_t count)
+{
+    size_t at = count - 1;
+    while (at > 0 && !chain->links[at].is_used)
+        at--;
+    return at;
+}
+
+/* QEMU or another node may have written the header past the page cache. */
+static enum atl_code open_link(struct chain *chain, struct chain_link *link, uint8_t *head,
+                               struct atl_error *err)
+{
+    const struct storage_hold hold = {.is_brief = true};
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    storage_close_fd(&link->fd);
+    const enum atl_code code =
+        storage_holders_add(chain->storage, &link->layer.device, &hold, &chain->arena, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    link->path = reply->path;
+    link->fd = open(link->path, O_RDONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int direct = open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    if (link->fd < 0 || pread(direct >= 0 ? direct : link->fd, head, HEAD_BYTES, 0) != HEAD_BYTES)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", link->path, strerror(errno));
+    return ATL_OK;
+}
+
+/* A header may name only a lower layer of the same volume, because QEMU would open any file. */
+static enum atl_code follow_backing(const struct chain *chain, const struct storage_image *image, size_t *at,
+                                    struct atl_error *err)
+{
+    const char *name = chain->links[*at].layer.device.file;
+    if (*at == 0 && !image->has_external_files)
+        return ATL_OK;
+    while (*at > 0)
+        if (strcmp(chain->links[--*at].layer.device.file, image->backing) == 0)
+            return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    "the backing file '%s' of '%s' is not a layer that Atoll has made", image->backing, name);
+}
+
+enum atl_code chain_open(struct chain *chain, size_t count, bool only_top, struct atl_error *err)
+{
+    _Alignas(HEAD_BYTES) uint8_t head[HEAD_BYTES];
+    bool has_top = false;
+    for (size_t at = count - 1;;) {
+        struct chain_link *link = &chain->links[at];
+        struct storage_image image = {0};
+        struct atl_error cause = {0};
+        enum atl_code code = open_link(chain, link, head, err);
+        if (code != ATL_OK)
+            return code;
+        if (!has_top && at > 0 && storage_is_zeros(head, sizeof head)) {
+            storage_close_fd(&chain->links[at--].fd);
+            continue;
+        }
+        if (storage_image_read(STORAGE_QCOW2, head, sizeof head, &image, &cause) != ATL_OK)
+            return atl_fail(err, ATL_E_IO, NULL, "'%s': %s", link->layer.device.file, cause.text);
+        has_top = link->is_used = true;
+        link->image_bytes = image.size_bytes;
+        if (only_top)
+            return ATL_OK;
+        code = follow_backing(chain, &image, &at, err);
+        if (code != ATL_OK || link == chain->links)
+            return code;
+    }
+}
+
+enum atl_code chain_evict(struct chain *chain, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < chain->count; i++) {
+        storage_close_fd(&chain->links[i].fd);
+        code = storage_holders_evict(chain->storage, &chain->links[i].layer.device, NULL, err);
+    }
+    return code;
+}
+
+enum atl_code chain_make_writable(struct chain_link *link, struct atl_error *err)
+{
+    int fd = open(link->path, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", link->path, strerror(errno));
+    storage_close_fd(&link->fd);
+    link->fd = fd;
+    return ATL_OK;
+}
+
+enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *size = atl_format("%" PRIu64, size_bytes);
+    const char *const alone[] = {"qemu-img", "create", "-q", "-fqcow2", "/proc/self/fd/3", size, NULL};
+    const char *const above[] = {"qemu-img", "create",          "-q", "-fqcow2", "-u", "-Fqcow2", "-b",
+                                 backing,    "/proc/self/fd/3", size, NULL};
+    const struct storage_run run = {.argv = backing != NULL ? above : alone, .fds = &fd, .fd_count = 1};
+    const enum atl_code code = storage_run(&run, err);
+    if (code == ATL_OK && fsync(fd) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write the image: %s", strerror(errno));
+    return code;
+}
+
+enum atl_code chain_run(struct chain *chain, size_t top, const char *const *words, atomic_uint *progress,
+                        struct atl_error *err)
+{
+    const char *argv[WORDS_MAX + 2] = {"qemu-img"};
+    const char *image = "null";
+    int fds[STORAGE_LAYERS_MAX];
+    unsigned int count = 0;
+    for (size_t i = 0; i <= top; i++) {
+        if (!chain->links[i].is_used)
+            continue;
+        image = atl_arena_format(
+            &chain->arena,
+            "{\"driver\":\"qcow2\",\"file\":{\"filename\":\"/proc/self/fd/%u\"},\"backing\":%s}", 3 + count,
+            image);
+        fds[count++] = chain->links[i].fd;
+    }
+    for (size_t i = 0; words[i] != NULL; i++) {
+        atl_assert(i < WORDS_MAX);
+        argv[i + 1] = words[i][0] != '\0' ? words[i] : atl_arena_format(&chain->arena, "json:%s", image);
+    }
+    return storage_run(
+        &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = count, .progress = progress}, err);
+}

@@ -1,0 +1,226 @@
+/* Snapshots as layers of a qcow2 image, or as copies of a small raw volume; see chain.h. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "drivers/chain.h"
+#include "drivers/group.h"
+#include "transfer/run.h"
+#include "transfer/zeros.h"
+
+enum { COPY_MAX_BYTES = 128 << 20, NAME_TRIES = 8, HEAD_BYTES = 4096 };
+
+static bool is_image(const struct storage_snapshot *snapshot)
+{
+    return snapshot->volume->format == STORAGE_QCOW2;
+}
+
+/* A node that has failed may have left the draft of a layer with the next number. */
+static enum atl_code reserve_layer(const struct storage_snapshot *snapshot, const struct chain *chain,
+                                   uint64_t size_bytes, struct storage_slot *ret_slot, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    enum atl_code code = ATL_E_EXISTS;
+    if (chain->count == STORAGE_LAYERS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "'%s' can have at most %d snapshots", snapshot->volume->name,
+                        STORAGE_LAYERS_MAX - 1);
+    for (uint32_t i = 1; code == ATL_E_EXISTS && i <= NAME_TRIES; i++) {
+        struct storage_layer layer;
+        if (!storage_layer_name(snapshot->volume, chain->links[chain->count - 1].layer.number + i,
+                                snapshot->name, &layer))
+            return atl_fail(err, ATL_E_INVALID, NULL,
+                            "the names of the volume and the snapshot are too long");
+        const struct storage_plan plan = {.volume = layer.device, .size_bytes = size_bytes};
+        code = device_reserve(snapshot->storage, &plan, ret_slot, &cause);
+    }
+    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+}
+
+/* An empty layer changes nothing, so a running guest may go on writing to the one below. */
+static enum atl_code add_layer(const struct storage_snapshot *snapshot, struct chain *chain,
+                               struct atl_error *err)
+{
+    struct storage_slot slot = {.fd = -1};
+    enum atl_code code = chain_open(chain, chain->count, true, err);
+    const struct chain_link *top = &chain->links[chain_top(chain, chain->count)];
+    if (code == ATL_OK)
+        code = reserve_layer(snapshot, chain, storage_layer_device_bytes(top->image_bytes), &slot, err);
+    if (code == ATL_OK)
+        code = chain_format(slot.fd, top->image_bytes, top->layer.device.file, err);
+    if (code == ATL_OK)
+        code = device_commit(snapshot->storage, &slot, err);
+    device_discard(snapshot->storage, &slot);
+    return code;
+}
+
+static enum atl_code copy_device(const struct chain *chain, size_t from, int to, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int source = -1;
+    struct storage_folder_copy control = {.target_is_device = true};
+    atomic_bool never = false;
+    control.cancel = &never;
+    enum atl_code code =
+        storage_holders_open(chain->storage, &chain->links[from].layer.device, NULL, &source, err);
+    if (code == ATL_OK)
+        code = storage_folder_copy(&control, source, to, err);
+    if (code == ATL_OK && fsync(to) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write the copy: %s", strerror(errno));
+    return code;
+}
+
+/* The draft reserves the space, so that the guest stands still only for the copy. */
+static enum atl_code add_copy(const struct storage_snapshot *snapshot, const struct chain *chain,
+                              struct atl_error *err)
+{
+    struct storage_slot slot = {.fd = -1};
+    if (chain->links[0].info.size_bytes > COPY_MAX_BYTES)
+        return atl_fail(err, ATL_E_STATE, NULL, "'%s' is too large for a snapshot as a copy",
+                        snapshot->volume->name);
+    enum atl_code code = reserve_layer(snapshot, chain, chain->links[0].info.size_bytes, &slot, err);
+    if (code == ATL_OK)
+        code = device_commit(snapshot->storage, &slot, err);
+    device_discard(snapshot->storage, &slot);
+    return code;
+}
+
+static enum atl_code copy_between(struct chain *chain, size_t from, size_t to, struct atl_error *err)
+{
+    struct chain_link *target = &chain->links[to];
+    const struct storage_hold hold = {.is_brief = true};
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    enum atl_code code =
+        storage_holders_add(chain->storage, &target->layer.device, &hold, &chain->arena, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    target->path = reply->path;
+    code = chain_make_writable(target, err);
+    return code == ATL_OK ? copy_device(chain, from, target->fd, err) : code;
+}
+
+enum atl_code chain_snapshot(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err)
+{
+    CHAIN_AT_EXIT struct chain chain = {0};
+    const enum atl_code code = chain_read(snapshot->storage, snapshot->volume, &chain, err);
+    if (code != ATL_OK)
+        return code;
+    if (draft)
+        return is_image(snapshot) ? add_layer(snapshot, &chain, err) : add_copy(snapshot, &chain, err);
+    const size_t at = chain_find(&chain, snapshot->name);
+    if (at == 0 || at + 1 != chain.count)
+        return atl_fail(err, ATL_E_STATE, NULL, "snapshot '%s' of '%s' has no draft", snapshot->name,
+                        snapshot->volume->name);
+    return is_image(snapshot) ? ATL_OK : copy_between(&chain, 0, at, err);
+}
+
+static enum atl_code find_target(const struct storage_snapshot *snapshot, struct chain *chain, size_t *ret_at,
+                                 struct atl_error *err)
+{
+    const enum atl_code code = chain_read(snapshot->storage, snapshot->volume, chain, err);
+    if (code != ATL_OK)
+        return code;
+    size_t at = *ret_at = chain_find(chain, snapshot->name);
+    if (at == 0)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", snapshot->volume->name,
+                        snapshot->name);
+    if (!is_image(snapshot) || at + 1 == chain->count)
+        return ATL_OK;
+    const char *newer = chain->links[++at].layer.snapshot;
+    while (++at < chain->count)
+        newer = atl_arena_format(&chain->arena, "%s, %s", newer, chain->links[at].layer.snapshot);
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    "storage '%s' can roll back only to the newest snapshot; first delete %s",
+                    snapshot->storage->id, newer);
+}
+
+enum atl_code chain_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
+{
+    CHAIN_AT_EXIT struct chain chain = {0};
+    size_t at = 0;
+    return find_target(snapshot, &chain, &at, err);
+}
+
+/* It does not read the snapshot's layer, which an interrupted rollback may have left half written. */
+enum atl_code chain_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
+{
+    CHAIN_AT_EXIT struct chain chain = {0};
+    const struct storage_hold hold = {.is_brief = true};
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    size_t at = 0;
+    enum atl_code code = find_target(snapshot, &chain, &at, err);
+    if (code == ATL_OK)
+        code = chain_evict(&chain, err);
+    if (code != ATL_OK || !is_image(snapshot))
+        return code == ATL_OK ? copy_between(&chain, at, 0, err) : code;
+    struct chain_link *layer = &chain.links[at];
+    code = chain_open(&chain, at, true, err);
+    if (code == ATL_OK)
+        code = storage_holders_add(chain.storage, &layer->layer.device, &hold, &chain.arena, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    layer->path = reply->path;
+    code = chain_make_writable(layer, err);
+    const struct chain_link *below = &chain.links[chain_top(&chain, at)];
+    return code == ATL_OK ? chain_format(layer->fd, below->image_bytes, below->layer.device.file, err) : code;
+}
+
+/* One write of a header takes the layer out of the chain. */
+static enum atl_code bypass_layer(struct chain *chain, size_t at, struct atl_error *err)
+{
+    size_t above = at + 1;
+    while (above < chain->count && !chain->links[above].is_used)
+        above++;
+    struct chain_link *link = &chain->links[above < chain->count ? above : at];
+    const char *const argv[] = {"qemu-img",
+                                "rebase",
+                                "-u",
+                                "-fqcow2",
+                                "-Fqcow2",
+                                "-b",
+                                chain->links[chain_top(chain, at)].layer.device.file,
+                                "/proc/self/fd/3",
+                                NULL};
+    enum atl_code code = chain_make_writable(link, err);
+    if (code == ATL_OK && above < chain->count)
+        code = storage_run(&(const struct storage_run){.argv = argv, .fds = &link->fd, .fd_count = 1}, err);
+    else if (code == ATL_OK)
+        code = storage_write_zeros(link->fd, 0, HEAD_BYTES, NULL, err);
+    if (code == ATL_OK && fsync(link->fd) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", link->path, strerror(errno));
+    return code;
+}
+
+/* The deactivation proves that no guest has the chain open. QEMU's locks do not cross its namespace. */
+static enum atl_code merge_layer(struct chain *chain, size_t at, atomic_uint *progress, struct atl_error *err)
+{
+    enum atl_code code = chain_evict(chain, err);
+    if (code == ATL_OK)
+        code = chain_open(chain, chain->count, false, err);
+    if (code == ATL_OK)
+        code = chain_make_writable(&chain->links[at], err);
+    if (code == ATL_OK)
+        code = chain_make_writable(&chain->links[chain_top(chain, at)], err);
+    if (code == ATL_OK)
+        code = chain_run(chain, at, (const char *const[]){"commit", "-p", "-d", "", NULL}, progress, err);
+    return code == ATL_OK ? bypass_layer(chain, at, err) : code;
+}
+
+enum atl_code chain_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
+{
+    CHAIN_AT_EXIT struct chain chain = {0};
+    struct atl_error cause = {0};
+    bool existed = false;
+    enum atl_code code = chain_read(snapshot->storage, snapshot->volume, &chain, &cause);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    const size_t at = chain_find(&chain, snapshot->name);
+    if (at == 0)
+        return ATL_OK;
+    if (is_image(snapshot))
+        code = chain_open(&chain, chain.count, false, err);
+    if (code == ATL_OK && chain.links[at].is_used)
+        code = merge_layer(&chain, at, snapshot->folder_copy->progress, err);
+    if (code != ATL_OK)
+        return code;
+    storage_close_fd(&chain.links[at].fd);
+    return storage_group_remove(snapshot->storage, &chain.links[at].layer.device, &existed, err);
+}
