@@ -12,6 +12,11 @@ EXTENT = 4 << 20
 
 
 class Group(loop.Plugin):
+    def __init__(self, request: dict[str, Any]) -> None:
+        """The paths must be the same on all nodes. Each node of a testbed has its own /srv, but not its own RUN."""
+        super().__init__(request)
+        self.links = Path("/srv/devices", request["storage"])
+
     def devices(self, file: Path) -> list[str]:  # type: ignore[override]
         link = self.link(self.name)
         return [device for device in super().devices(file) if link.is_symlink() and os.readlink(link) == device]
