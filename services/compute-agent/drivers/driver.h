@@ -45,6 +45,8 @@ struct compute_volume_driver {
     /* Starts to copy the backing image of a disk into its volume. mirror_progress() follows this job too. */
     enum atl_code (*pull)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
                           struct atl_error *err);
+    /* Like domain(), but with the layers that libvirt has found by itself. */
+    enum atl_code (*live_domain)(void *self, uint32_t vmid, char **ret_xml, struct atl_error *err);
     /* Puts an existing layer on a disk; see compute_layer_xml(). */
     enum atl_code (*add_layer)(void *self, uint32_t vmid, const char *xml, struct atl_error *err);
     /* Starts to merge a layer into the one below. path is NULL for the highest, whose job is like a mirror.

@@ -100,6 +100,16 @@ static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target,
     return code;
 }
 
+static enum atl_code libvirt_live_domain(void *self, uint32_t vmid, char **ret_xml, struct atl_error *err)
+{
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_xml = virDomainGetXMLDesc(domain, 0);
+    return *ret_xml != NULL ? ATL_OK : compute_libvirt_fail(err, "cannot read the domain");
+}
+
 static enum atl_code libvirt_add_layer(void *self, uint32_t vmid, const char *xml, struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
@@ -177,6 +187,7 @@ const struct compute_volume_driver compute_libvirt_volumes = {
     .mirror_progress = libvirt_mirror_progress,
     .end_mirror = libvirt_end_mirror,
     .pull = libvirt_pull,
+    .live_domain = libvirt_live_domain,
     .add_layer = libvirt_add_layer,
     .merge_layer = libvirt_merge_layer,
     .set_secret = libvirt_set_secret,
