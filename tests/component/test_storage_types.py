@@ -171,7 +171,7 @@ class Plugin(Devices, unittest.TestCase):
                                 ("does not exist", {"type": "plugin", "program": "loop", "path": "/srv/none"}),
                                 ("cannot reach 127.0.0.1 on port 2049", {"type": "nfs", "server": "127.0.0.1", "export": "/a",
                                                                          "path": f"{env.folder}/nfs"}),
-                                ("cannot share a thin pool", {"type": "lvmthin", "vgname": "san", "thinpool": "a", "shared": 1})):
+                                ("cannot share a thin pool", {"type": "lvmthin", "vgname": "a", "thinpool": "a", "shared": 1})):
             with self.assertRaisesRegex(ApiError, cause):
                 rest.post("/storage", storage="wrong", **settings)
         self.assertEqual(os.listdir(f"{env.folder}/nfs"), [])

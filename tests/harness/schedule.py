@@ -102,11 +102,13 @@ LONG = {
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.failover": LongTest(200, (*HA, COMPUTE + "disks/", COMPUTE + "replica/")),
     "testbed.life_mixed": LongTest(200, (STORAGE,)),
+    "testbed.life_chain": LongTest(300, (STORAGE + "drivers/", "services/compute-agent/disks/")),
     "testbed.life_rbd": LongTest(250, (STORAGE, "services/storage-worker/")),
     "testbed.life_strict": LongTest(250, (STORAGE, "services/storage-worker/")),
     "testbed.guests": LongTest(65, (COMPUTE + "guest/",)),
     "testbed.ha": LongTest(260, (*HA, "services/watchdog/")),
     "testbed.healthy": LongTest(660, HA),
+    "testbed.shared_group": LongTest(90, (STORAGE + "worker/",)),
     "testbed.masters": LongTest(90, (GATEWAY + "cluster.c", "common/bus/")),
     "testbed.migration": LongTest(160, MOVE),
     "testbed.launched": LongTest(150, (COMPUTE + "launch/", "services/config-store/metrics/")),
@@ -129,6 +131,7 @@ LONG = {
     "lab.lab_purge": LongTest(900),
     "lab.lab_quickstart": LongTest(600),
     "lab.lab_iscsi": LongTest(900),
+    "lab.lab_san": LongTest(1100),
     "lab.lab_storage": LongTest(1100),
 }
 BENCH_S = 120  # of a benchmark that LONG does not name

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from support.ceph import Ceph
-from support.plugins import install_plugins
+from support.plugins import detach_devices, install_plugins
 from support.testbed import Testbed
 
 STORAGES = ("one", "two")
@@ -79,6 +79,7 @@ class Chains(Folders):
         for node in self.testbed.numbers():
             install_plugins(self.testbed.node(node).state_dir)
         os.mkdir(os.path.join(self.pool, name))
+        self.clean_up.callback(detach_devices, self.pool)
         return {"type": "plugin", "program": "group", "path": os.path.join(self.pool, name), "shared": 1,
                 "snapshot-as-volume-chain": 1}
 

@@ -18,11 +18,12 @@ from test_whole_life import Planned, cut_power, print_qemu_errors, set_up, take_
 from world import Refused, VmWorld
 
 # "snapshot NAME", "memory NAME", "rollback NAME" and "delete NAME [CRASH-POINT [cut]]" are here; the rest is in steps.py.
-STORY = """start, write, snapshot sa, write, resize, write, snapshot sb, write, memory sc, write, rollback sc, write, clone, migrate,
-write, delete sb, write, back up, delete sc, write, snapshot sd, write, delete sd vm-layer-merged, write, snapshot se, write,
-delete sa vm-layer-merging, write, hibernate, start, write, snapshot sf, write, delete sf vm-layer-merged cut, start, write,
-stop, snapshot sg, resize, start, write, stop, clone, rollback sg, snapshot sh, start, write, stop, delete sg, delete sh, start,
-write, move, write, delete se, stop, move, restore, start, write, snapshot si, write, delete si"""
+STORY = """start, write, snapshot sa, write, resize, write, snapshot sb, write, memory sc, write, rollback sc, write, clone,
+migrate, write, delete sb, write, back up, delete sc, write, snapshot sd, write, delete sd vm-layer-merged, write,
+snapshot se, write, delete sa vm-layer-merging, write, hibernate, start, write, snapshot sf, write,
+delete sf vm-layer-merged cut, start, write, stop, snapshot sg, resize, start, write, stop, clone, rollback sg, snapshot sh,
+start, write, stop, delete sg, delete sh, start, write, move, write, delete se, stop, move, restore, start, write,
+snapshot si, write, delete si"""
 
 
 def delete(world: VmWorld, life: Life, name: str, point: str | None = None, cut: str | None = None) -> Life:

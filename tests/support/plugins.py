@@ -1,6 +1,7 @@
 """Installs the storage plugins `loop`, `strict` and `group` on a node."""
 import os
 import shutil
+import subprocess
 
 from .paths import TOP
 
@@ -16,3 +17,11 @@ def install_plugins(state_dir: str) -> str:
     for name, source in (("loop", EXAMPLE), ("loop.py", EXAMPLE), ("strict", STRICT), ("group", GROUP)):
         shutil.copy(source, os.path.join(folder, name))
     return folder
+
+
+def detach_devices(folder: str) -> None:
+    """Loop devices outlive the nodes of a testbed."""
+    listing = subprocess.run(["losetup", "-ln", "-O", "NAME,BACK-FILE"], capture_output=True, text=True, check=True).stdout
+    for device, file in (line.split(None, 1) for line in listing.splitlines()):
+        if file.startswith(f"{folder}/"):
+            subprocess.run(["losetup", "--detach", device], check=False)
