@@ -34,7 +34,7 @@ static enum atl_code choose_format(const struct storage_definition *storage,
         return atl_fail(err, ATL_E_INVALID, "format", "'%s' is not a volume format", options->format);
     /* Only the disks of VMs can be chains. */
     const bool is_disk = options->purpose == STORAGE_FOR_IMAGES;
-    const uint32_t formats = is_disk ? storage->formats : storage->type->formats;
+    const uint32_t formats = storage->type->formats | (is_disk ? storage->formats : 0);
     if (options->format_is_wish && format != STORAGE_SUBVOL && (formats & 1U << format) == 0)
         format = (formats & 1U << storage->default_format) != 0 ? storage->default_format : STORAGE_RAW;
     if (has_ending && format != named)
