@@ -70,6 +70,12 @@ static enum atl_code report_errors(struct compute_move_source *source, const str
                     source->worker.spec->vmid, errors->items[0].field, errors->items[0].text);
 }
 
+/* The snapshots of a device stay on its storage, also as layers or copies. */
+static bool keeps_snapshots(const Atoll__Storage__V1__VolumeInfo *info)
+{
+    return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 || info->grows_outside);
+}
+
 static enum atl_code query_volumes(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_move_input *input = &source->input;
@@ -97,8 +103,7 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
             return atl_fail(err, ATL_E_STATE, volume->name,
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
                             volume->volid);
-        volume->has_native_snapshots =
-            info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 || info->grows_outside);
+        volume->has_native_snapshots = keeps_snapshots(info);
         volume->path = info->path;
         volume->format = info->format;
         volume->size_bytes = info->size_bytes;

@@ -137,6 +137,19 @@ bool storage_mountpoint_read(const char *text, const char *path, struct atl_aren
     return value[0] == '/';
 }
 
+static void choose_formats(struct storage_definition *storage, const Atoll__Storage__V1__Config *config)
+{
+    const struct storage_type *type = storage->type;
+    storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
+    storage->formats = type != NULL ? type->formats : 0;
+    if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name)) {
+        storage->formats |= 1U << STORAGE_QCOW2;
+        storage->default_format = STORAGE_QCOW2;
+    }
+    if (config->format != NULL)
+        (void)storage_format_from_text(config->format, &storage->default_format);
+}
+
 static void apply_settings(struct storage_definition *storage, const Atoll__Storage__V1__Config *config,
                            struct atl_arena *arena)
 {
@@ -165,14 +178,7 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
         storage->create_base = false;
     }
     storage->preallocation = preallocation_of(config->preallocation);
-    storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
-    storage->formats = type != NULL ? type->formats : 0;
-    if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name)) {
-        storage->formats |= 1U << STORAGE_QCOW2;
-        storage->default_format = STORAGE_QCOW2;
-    }
-    if (config->format != NULL)
-        (void)storage_format_from_text(config->format, &storage->default_format);
+    choose_formats(storage, config);
     storage->nodes = config->nodes;
     for (size_t i = 0; i < STORAGE_CONTENTS; i++)
         storage->dirs[i] = usual_dirs[i];
