@@ -201,7 +201,7 @@ ATL_MUST_CHECK enum atl_code storage_task_check_sum(struct atl_task *task, int f
                                                     const char *checksum, struct atl_error *err);
 /* Returns the number of hexadecimal digits in a sum of "md5", "sha256" and so on; 0 for another name. */
 size_t storage_checksum_digits(const char *algorithm);
-/* Rejects an image that refers to other files on the node, before any program opens it. */
+/* Rejects an image that refers to other files on the node, and a template that is not a tar archive. */
 ATL_MUST_CHECK enum atl_code storage_check_received(int fd, const struct storage_volume *volume,
                                                     struct atl_error *err);
 

@@ -7,6 +7,7 @@ import lzma
 import os
 import random
 import subprocess
+import tarfile
 import threading
 import unittest
 from pathlib import Path
@@ -128,6 +129,35 @@ class Downloads(unittest.TestCase):
                 self.rest.post(self.env.path("storage", "local", "download-url"),
                                **{"url": self.server.url, "content": "iso", "filename": "a.iso", **wrong})
             self.assertEqual((refusal.exception.status, list(refusal.exception.errors)), (400, [field]))
+
+    def test_a_template_must_be_a_tar_archive(self) -> None:
+        given = Path(self.env.folder, "given")
+        given.write_bytes(ISO)
+        archive = Path(self.env.folder, "archive")
+        with tarfile.open(archive, "w") as out:
+            out.add(given, "file")
+        tar, cut = archive.read_bytes(), lzma.compress(ISO[:2000])[:100]
+
+        def download(data: bytes) -> None:
+            self.server.files["/t"] = data
+            self.rest.wait(self.begin("/t", content="vztmpl", filename="t.tar.gz"))
+
+        def upload(data: bytes) -> None:
+            given.write_bytes(data)
+            self.rest.wait(self.rest.upload(self.env.name, "local", "vztmpl", str(given), name="t.tar.gz"))
+        for send in (download, upload):
+            for cause, data in (("not a tar archive;", ISO), ("not a tar archive;", gzip.compress(b"text")),
+                                ("not a tar archive but zip", b"PK\3\4" + ISO), ("cannot unpack the template: xz", cut),
+                                ("not a tar archive but qcow2", gzip.compress(b"QFI\xfb" + ISO, 1))):
+                with self.assertRaisesRegex(TaskError, cause):
+                    send(data)
+                self.assertEqual(self.files(), [])
+            zstd = subprocess.run(["zstd"], input=tar, capture_output=True, check=True).stdout
+            for data in (tar, gzip.compress(tar, 1), lzma.compress(tar, preset=0), bz2.compress(tar, 1), zstd):
+                send(data)
+                (file,) = self.files()
+                self.assertTrue(file.read_bytes() == data)
+                file.unlink()
 
     def test_an_iso_image_that_is_still_compressed_gets_a_warning(self) -> None:
         self.server.files["/a.gz"] = gzip.compress(ISO)

@@ -66,6 +66,25 @@ const char *storage_probe_head(const uint8_t head[STORAGE_SECTOR])
     return signature != NULL ? signature->name : NULL;
 }
 
+bool storage_probe_is_tar(const uint8_t head[STORAGE_SECTOR])
+{
+    enum { SUM_AT = 148, SUM_END = 156 };
+    int stated = 0;
+    int sum = 0;
+    int signed_sum = 0; /* some old programs write this one */
+    size_t at = SUM_AT;
+    while (at < SUM_END && head[at] == ' ')
+        at++;
+    for (; at < SUM_END && head[at] >= '0' && head[at] <= '7'; at++)
+        stated = stated * 8 + (head[at] - '0');
+    for (size_t i = 0; i < STORAGE_SECTOR; i++) {
+        const int byte = i >= SUM_AT && i < SUM_END ? ' ' : head[i];
+        sum += byte;
+        signed_sum += byte < 128 ? byte : byte - 256;
+    }
+    return stated != 0 && (stated == sum || stated == signed_sum);
+}
+
 bool storage_format_is_compressed(enum storage_format format)
 {
     return format == STORAGE_GZIP || format == STORAGE_XZ || format == STORAGE_ZSTD ||

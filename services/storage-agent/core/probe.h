@@ -29,6 +29,9 @@ const char *storage_probe_head(const uint8_t head[STORAGE_SECTOR]);
 ATL_MUST_CHECK enum atl_code storage_probe(const struct storage_ends *ends, const char *name,
                                            enum storage_format *ret_format, struct atl_error *err);
 
+/* True if the sector has the checksum of a tar header. Old archives have no signature. */
+bool storage_probe_is_tar(const uint8_t head[STORAGE_SECTOR]);
+
 bool storage_format_is_compressed(enum storage_format format);
 
 /* True if an absolute path has the form of a guest's disk, ".../100/vm-100-disk-0.raw". */

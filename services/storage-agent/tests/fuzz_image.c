@@ -45,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t part = size < STORAGE_SECTOR ? size : STORAGE_SECTOR;
     memcpy(ends.head, data, part);
     memcpy(ends.tail, data + size - part, part);
+    (void)storage_probe_is_tar(ends.head);
     if (storage_probe(&ends, "disk.img", &found, NULL) == ATL_OK)
         atl_assert(found != STORAGE_RAW || storage_probe_head(ends.head) == NULL);
     return 0;

@@ -119,6 +119,69 @@ enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct 
     return code;
 }
 
+/* --- container templates --- */
+
+struct unpacked_head {
+    uint8_t bytes[STORAGE_SECTOR];
+    size_t size;
+};
+
+static enum atl_code keep_head(const uint8_t *bytes, size_t size, void *user, struct atl_error *err)
+{
+    struct unpacked_head *head = user;
+    const size_t part = size < STORAGE_SECTOR - head->size ? size : STORAGE_SECTOR - head->size;
+    memcpy(head->bytes + head->size, bytes, part);
+    head->size += part;
+    return head->size < STORAGE_SECTOR ? ATL_OK : atl_fail(err, ATL_E_CANCELLED, NULL, "the head is read");
+}
+
+/* Returns the program that unpacks a file with this first sector, or NULL. */
+static const char *find_unpacker(const uint8_t head[STORAGE_SECTOR])
+{
+    const char *name = storage_probe_head(head);
+    enum storage_format format = STORAGE_RAW;
+    const bool is_packed =
+        name != NULL && storage_format_from_text(name, &format) && storage_format_is_compressed(format);
+    return is_packed ? name : NULL;
+}
+
+static enum atl_code unpack_head(int fd, const char *program, struct unpacked_head *head,
+                                 struct atl_error *err)
+{
+    const bool needs_bound = strcmp(program, "xz") == 0 || strcmp(program, "zstd") == 0;
+    const char *const argv[] = {program, "-dc", needs_bound ? "--memory=2048MiB" : NULL, NULL};
+    const struct storage_filter filter = {.input = fd, .consume = keep_head, .user = head};
+    struct atl_error cause = {0};
+    head->size = 0;
+    memset(head->bytes, 0, sizeof head->bytes);
+    if (lseek(fd, 0, SEEK_SET) < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot read the template: %s", strerror(errno));
+    const enum atl_code code = storage_run(
+        &(const struct storage_run){.argv = argv, .filter = &filter, .timeout = ATL_MINUTE}, &cause);
+    if (code == ATL_OK || head->size == STORAGE_SECTOR)
+        return ATL_OK;
+    return atl_fail(err, code == ATL_E_IO ? ATL_E_INVALID : code, NULL, "cannot unpack the template: %s",
+                    cause.text);
+}
+
+enum atl_code storage_source_check_template(int fd, struct atl_error *err)
+{
+    struct unpacked_head head = {0};
+    enum atl_code code = read_sector(fd, 0, head.bytes, err);
+    if (code != ATL_OK || storage_probe_is_tar(head.bytes))
+        return code;
+    const char *program = find_unpacker(head.bytes);
+    code = program != NULL ? unpack_head(fd, program, &head, err) : ATL_OK;
+    /* A container can also be created from an archive that a web server has compressed again. */
+    if (code != ATL_OK || storage_probe_is_tar(head.bytes) || find_unpacker(head.bytes) != NULL)
+        return code;
+    const char *format = storage_probe_head(head.bytes);
+    return atl_fail(
+        err, ATL_E_INVALID, NULL,
+        "the file is not a tar archive%s%s; a container template is a tar archive of a root file system",
+        format != NULL ? " but " : "", format != NULL ? format : "");
+}
+
 /* --- trust --- */
 
 static const char trust_attribute[] = "user.atoll.published";

@@ -14,6 +14,9 @@
 ATL_MUST_CHECK enum atl_code storage_source_probe(int fd, const char *name, enum storage_format *ret_format,
                                                   uint64_t *ret_size_bytes, struct atl_error *err);
 
+/* Checks that the file begins as a tar archive, which may be compressed. Errors: ATL_E_INVALID, ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code storage_source_check_template(int fd, struct atl_error *err);
+
 struct storage_unpack {
     const char *program; /* "gzip", "xz" and so on */
     bool packs;          /* compress instead */

@@ -122,6 +122,8 @@ enum atl_code storage_check_received(int fd, const struct storage_volume *volume
 {
     enum storage_format format = STORAGE_RAW;
     uint64_t size_bytes = 0;
+    if (volume->content == STORAGE_VZTMPL)
+        return storage_source_check_template(fd, err);
     if (volume->content != STORAGE_IMPORT || volume->format == STORAGE_OVA || volume->format == STORAGE_OVF)
         return ATL_OK;
     return storage_source_probe(fd, volume->file, &format, &size_bytes, err);
