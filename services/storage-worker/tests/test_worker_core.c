@@ -41,6 +41,21 @@ static void a_keyring_gives_only_the_key_of_its_user(void **state)
     assert_null(worker_keyring_find("/etc/ceph/ceph.client.admin.keyring", "admin", &arena));
 }
 
+static void a_keyring_may_be_edited_or_pasted(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char *const own[] = {"[client.admin] # ours\nkey=" KEY,
+                                      "[ client.admin ]\nkey = " KEY "; new", "\tkey = " KEY "\n",
+                                      "\"" KEY "\"", "client.admin\n\tkey: " KEY "\n\tcaps: [mon] allow *\n"};
+    static const char *const foreign[] = {"[client.admin]\n; key = " KEY, "[client.admin2]\nkey = " KEY,
+                                          "[client.admin]\n[osd.0]\nkey = " KEY, "osd.0\n\tkey: " KEY};
+    for (size_t i = 0; i < ATL_COUNT(own); i++)
+        assert_string_equal(worker_keyring_find(own[i], "admin", &arena), KEY);
+    for (size_t i = 0; i < ATL_COUNT(foreign); i++)
+        assert_null(worker_keyring_find(foreign[i], "admin", &arena));
+}
+
 static void a_thin_pool_warns_before_it_is_full(void **state)
 {
     (void)state;
@@ -74,6 +89,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_never_become_options_or_paths),
         cmocka_unit_test(a_keyring_gives_only_the_key_of_its_user),
+        cmocka_unit_test(a_keyring_may_be_edited_or_pasted),
         cmocka_unit_test(a_thin_pool_warns_before_it_is_full),
         cmocka_unit_test(a_scan_leaves_out_hidden_shares),
     };
