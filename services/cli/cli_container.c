@@ -2,7 +2,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <linux/openat2.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -19,7 +21,8 @@
 #include "io/wait.h"
 #include "pure/number.h"
 
-enum { STREAMS = 3, ATTACH_LIMIT_S = 10, SIGNAL_EXIT_BASE = 128 };
+enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };
+enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, SIGNAL_EXIT_BASE = 128 };
 
 int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err)
 {
@@ -116,6 +119,71 @@ static bool guard_files(void)
     _exit(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_EXIT_BASE + WTERMSIG(status));
 }
 
+/* --- the program: lxc-attach reports a failed exec as a line of its log, even with --quiet --- */
+
+/* Returns ENOENT or EACCES if the exec is sure to fail with it, and 0 otherwise. */
+static int check_file(int root, const char *path)
+{
+    const struct open_how how = {.flags = O_PATH | O_NOFOLLOW | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+    struct stat st;
+    if (path[0] != '/' || strncmp(path, "/proc/", 6) == 0 || strncmp(path, "/dev/", 5) == 0)
+        return 0; /* the result depends on the process that asks */
+    ATL_CLOSE_AT_EXIT int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof how);
+    if (fd < 0)
+        return errno == ENOENT || errno == ENOTDIR ? ENOENT : 0;
+    return fstat(fd, &st) == 0 && (S_ISDIR(st.st_mode) || (st.st_mode & 0111) == 0) ? EACCES : 0;
+}
+
+/* The configuration of the container may set another PATH. Returns all folders that lxc-attach may search. */
+static char *list_folders(const char *config_path, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf config = {0};
+    char *folders = atl_arena_strdup(arena, getenv("PATH"));
+    if (atl_fs_read(config_path, CONFIG_MAX_BYTES, NULL, &config, NULL) != ATL_OK)
+        return atl_arena_strdup(arena, ".");
+    for (const char *at = strstr(config.data, "PATH="); at != NULL; at = strstr(at, "PATH=")) {
+        at += strlen("PATH=");
+        folders = atl_arena_format(arena, "%s:%.*s", folders, (int)strcspn(at, "\n"), at);
+    }
+    return folders;
+}
+
+/* Returns as check_file() does. */
+static int check_program(int init, const char *program, const char *config_path, struct atl_arena *arena)
+{
+    ATL_CLOSE_AT_EXIT int root = openat(init, "root", O_PATH | O_CLOEXEC);
+    if (root < 0)
+        return 0;
+    if (strchr(program, '/') != NULL)
+        return check_file(root, program);
+    int error = ENOENT;
+    for (char *rest = list_folders(config_path, arena); rest != NULL && error != 0;) {
+        const char *folder = strsep(&rest, ":");
+        const int found =
+            check_file(root, atl_arena_format(arena, "%s/%s", folder[0] != '\0' ? folder : ".", program));
+        error = found != ENOENT ? found : error;
+    }
+    return error;
+}
+
+/* Exits with the code of a shell if the program cannot run. */
+static void require_program(const struct cli_args *args, const char *entrance, int init,
+                            struct atl_arena *arena)
+{
+    const char *vmid = cli_args_value(args, "vmid");
+    const char *folder = cli_json_text(entrance, "lxc_path", arena);
+    if (folder == NULL || args->program_count == 0)
+        return;
+    extend_path(arena);
+    const int error =
+        check_program(init, args->program[0], atl_arena_format(arena, "%s/%s/config", folder, vmid), arena);
+    if (error == 0)
+        return;
+    (void)fprintf(stderr, "atoll: cannot run '%s' in container %s: %s\n", args->program[0], vmid,
+                  error == ENOENT ? "no such program" : "it is not executable");
+    _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE);
+}
+
 /* --- commands --- */
 
 /* Without a program, lxc-attach runs root's shell. Returns only after a failure. */
@@ -156,6 +224,7 @@ enum atl_code cli_container_exec(const struct cli_args *args, const char *entran
         return err->code;
     if (option != NULL)
         (void)atl_bool_from_text(option, &keeps); /* the call has checked it */
+    require_program(args, entrance, init, arena);
     return attach_container(args, entrance, keeps, arena, err);
 }
 

@@ -65,7 +65,10 @@ class RunningContainer(unittest.TestCase):
         done = shell("pct exec 101 -- sh -c 'cat; hostname; echo \"$1\" >/dev/stderr; exit 7' sh '--a b'", 7, "in\n")
         self.assertEqual((done.stdout, done.stderr), ("in\nct101\n", "--a b\n"))
         shell("head -c 3000000 /dev/urandom >blob; atoll ct exec 101 cat <blob | cmp - blob")
-        shell("pct exec 101 -- nothing", 127)
+        for program, code, cause in (("nothing", 127, "no such program"), ("/usr/bin/python3", 127, "no such program"),
+                                     ("/etc/passwd", 126, "it is not executable"), ("/etc", 126, "it is not executable")):
+            self.assertEqual(error(f"pct exec 101 -- {program}", code),
+                             f"atoll: cannot run '{program}' in container 101: {cause}\n")
 
     def test_exec_on_a_terminal_keeps_a_captured_output_clean(self) -> None:
         with terminal("pct exec 101 -- sh -c 'echo hello; echo shown >&2' | cat >captured") as command:
