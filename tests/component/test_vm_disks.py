@@ -171,6 +171,15 @@ class Disks(unittest.TestCase):
         self.refused(500, "nowhere", self.rest.put, self.url(257), ide2="local:cloudinit", scsi0=SMALL, scsi1="nowhere:1")
         self.assertEqual(self.volumes(), before)
 
+    def test_a_missing_snippet_warns(self) -> None:
+        self.rest.put(self.env.path("storage", "local", "snippets", "there.yaml"), text="#cloud-config")
+        custom = "user=local:snippets/there.yaml,vendor=local:snippets/gone.yaml"
+        created = self.answer("POST", self.env.path("qemu"), vmid=261, cicustom=custom)
+        self.rest.wait(created["data"])
+        for answer in (created, self.answer("PUT", self.url(261), cicustom=custom)):
+            (warning,) = answer["warnings"]
+            self.assertRegex(warning, r"^cicustom: .*gone.yaml.*cannot start")
+
     def test_settings_without_effect_warn(self) -> None:
         answer = self.answer("POST", self.env.path("qemu"), vmid=260, net0="virtio,bridge=vmbr0,firewall=1")
         self.assertIn("net0: firewall=1 has no effect", answer["warnings"][0])

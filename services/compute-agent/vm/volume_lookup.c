@@ -16,6 +16,7 @@ struct lookup { /* lives in the arena of the request */
     const char *hookscript; /* before the change */
     const char *awaited;    /* a volume that the task downloads, or NULL */
     size_t at;
+    size_t snippet; /* the role of the next snippet of cicustom */
     void (*then)(void *user);
     void *user;
 };
@@ -94,6 +95,34 @@ static bool reuse_size(struct lookup *lookup, const struct compute_drive *item)
     return false;
 }
 
+/* A missing snippet is no error, because clients may write it after the configuration. */
+static void on_snippet_reply(const struct atl_reply *reply, void *user)
+{
+    struct lookup *lookup = user;
+    if (reply->code != ATL_OK)
+        atl_request_warn(lookup->request, "cicustom: %s; the VM cannot start without this snippet",
+                         reply->error.text);
+    look_up_next(lookup);
+}
+
+/* Returns false if no snippet is left. */
+static bool look_up_snippet(struct lookup *lookup)
+{
+    const Atoll__Qemu__V1__Cicustom *custom = lookup->set != NULL ? lookup->set->cicustom : NULL;
+    if (custom == NULL)
+        return false;
+    char *const volids[] = {custom->user, custom->network, custom->meta, custom->vendor};
+    const struct atl_call_options options = {.deadline = 2 * ATL_SECOND};
+    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    while (path.volid == NULL && lookup->snippet < ATL_COUNT(volids))
+        path.volid = volids[lookup->snippet++];
+    if (path.volid == NULL)
+        return false;
+    (void)atl_bus_call(lookup->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base, &options,
+                       on_snippet_reply, lookup);
+    return true;
+}
+
 static void look_up_next(struct lookup *lookup)
 {
     for (; lookup->at < lookup->count; lookup->at++) {
@@ -111,6 +140,8 @@ static void look_up_next(struct lookup *lookup)
                            on_path_reply, lookup);
         return;
     }
+    if (look_up_snippet(lookup))
+        return;
     compute_guest_check_hookscript(lookup->qemu->compute, lookup->request, lookup->hookscript,
                                    lookup->set != NULL ? lookup->set->hookscript : NULL, lookup->then,
                                    lookup->user);
