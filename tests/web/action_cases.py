@@ -222,6 +222,20 @@ class Actions(GuestCase):
         page.find(".notice", "cancelled")
         self.assertEqual([row["size"] for row in rest.get(content) if row["volid"] == volume], [1 << 20])
 
+    def test_a_drive_is_marked_when_its_image_is_deleted(self) -> None:
+        page, rest = self.page, self.env.rest
+        content, image = self.env.path("storage", "local", "content"), pathlib.Path(self.env.folder, "medium.iso")
+        image.write_bytes(bytes(1 << 20))
+        for name in ("gone.iso", "kept.iso"):
+            rest.wait(rest.upload(self.env.name, "local", "iso", str(image), name=name))
+        self.addCleanup(lambda: rest.wait(rest.delete(f"{content}/local:iso/kept.iso")))
+        self.add_vm(7151, "media", ide0="local:iso/kept.iso,media=cdrom", ide2="local:iso/gone.iso,media=cdrom")
+        rest.wait(rest.delete(f"{content}/local:iso/gone.iso"))
+        page.go("/guest/7151/hardware")
+        page.find("[data-name=ide2] .warn", "no longer exists")
+        page.inspect("missing-medium")
+        self.assertNotIn("no longer exists", page.find("[data-name=ide0]").text)
+
     def test_a_running_task_shows_its_progress(self) -> None:
         page, rest = self.page, self.env.rest
         self.add_vm(7160, "slow", virtio0="local:0,import-from=local:import/atoll-guest.qcow2")

@@ -1,4 +1,5 @@
 // The hardware of a VM, or the resources of a container, as cards.
+import { call } from '../app/api';
 import { query } from '../app/router';
 import { useLoad } from '../app/use-api';
 import { bootDevices, bootOrder } from '../core/boot-order';
@@ -20,7 +21,14 @@ import { t as forms } from '../words/forms';
 import { t as guestWords } from '../words/guest';
 import { t } from '../words/hardware';
 import { configForm, revert, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
-import { describeBoot, describeDevice, describeMemory, describeProcessor, titleOf } from './guest-describe';
+import {
+    describeBoot,
+    describeDevice,
+    describeMemory,
+    describeProcessor,
+    partsIn,
+    titleOf,
+} from './guest-describe';
 import { actionForm, deviceMenu } from './guest-device-actions';
 import { addingForm, deviceForms, type DeviceForm, type Offers } from './guest-devices';
 import { editForm, MEMORY, PROCESSOR } from './guest-edit-forms';
@@ -79,6 +87,15 @@ function panelOf(name: string, value: string | undefined): Parameters<typeof ope
     return isCd(value ?? '') ? { action: 'medium', for: name } : { edit: name };
 }
 
+/** A storage that cannot be listed proves nothing, so it causes no mark. */
+function MissingMedium({ node, volume }: { node: string; volume: string }) {
+    const [storage] = volume.split(':');
+    const read = () => call('GET /nodes/{node}/storage/{storage}/content', { node, storage, content: 'iso' });
+    const { data } = useLoad(`${node}/${volume}`, read);
+    if (!data || data.some(({ volid }) => volid === volume)) return null;
+    return <p class="warn">{t('missingIso')}</p>;
+}
+
 function Line({ guest, config, item }: Props & { item: Item }) {
     const { values, pending } = config;
     const [name] = item.names;
@@ -87,11 +104,13 @@ function Line({ guest, config, item }: Props & { item: Item }) {
     const next = item.describe(values);
     const panel = panelOf(name, values[name]);
     const actions = deviceMenu(guest, config, name);
+    const medium = isCd(values[name] ?? '') ? (partsIn(guest, name, values[name]).file ?? '') : '';
     return (
         <li data-name={name}>
             <div class="grow">
                 <span class="muted">{item.title}</span>
                 <p>{item.describe({ ...values, ...pending }) || t('notYet')}</p>
+                {medium.includes(':iso/') && <MissingMedium node={guest.node} volume={medium} />}
             </div>
             {panel && (
                 <Button
