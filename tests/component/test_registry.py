@@ -148,15 +148,16 @@ class Pulls(unittest.TestCase):
                          [image["digest"] for image in self.images])
 
     def test_a_pulled_image_runs(self) -> None:
+        def pulls() -> set[str]:
+            return {task["upid"] for task in self.rest.get(self.env.path("tasks"), typefilter="ociregistrypull")}
+        earlier = pulls()
         for vmid in (100, 101):
             self.rest.wait(self.rest.post(self.env.path("launch", "lxc"), vmid=vmid, image=f"{HOST}/app:1.0",
                                           **{"disk-size": 1}))
         self.assertEqual(self.env.run(f"{BUILD}/bin/atoll", "--run-dir", self.env.node.run_dir, "ct", "exec", "101", "--",
                                       "cat", "/arch").stdout, "app amd64")
         self.assertEqual(self.rest.get(self.env.path("lxc", 100, "config"))["entrypoint"], "/bin/sleep 1000")
-        pulls = self.rest.get(self.env.path("tasks"), typefilter="ociregistrypull")
-        self.assertEqual(len([task for task in pulls if task["starttime"] >= self.rest.get(
-            self.env.path("tasks"), typefilter="vzcreate")[-1]["starttime"]]), 1)
+        self.assertEqual(len(pulls() - earlier), 1)
 
     def test_each_failure_has_its_own_message(self) -> None:
         self.assert_fails("has no image", "app:2.0")
