@@ -88,3 +88,10 @@ bool atl_storage_type_is_shared(const char *type)
             return true;
     return false;
 }
+
+const char *atl_storage_type_stream(const char *type)
+{
+    if (strcmp(type, "zfspool") == 0)
+        return "zfs";
+    return strcmp(type, "btrfs") == 0 ? "btrfs" : NULL;
+}

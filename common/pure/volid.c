@@ -50,6 +50,8 @@ bool atl_volid_is_folder(const char *volid)
 {
     const char *name = own_name(volid);
     const char *dot = name != NULL ? strrchr(name, '.') : NULL;
+    if (name != NULL && (strncmp(name, "subvol-", 7) == 0 || strncmp(name, "basevol-", 8) == 0))
+        return true;
     return dot != NULL && strcmp(dot, ".subvol") == 0;
 }
 

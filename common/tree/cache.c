@@ -12,7 +12,7 @@
 #include "pure/files.h"
 #include "tree/cache_text.h"
 
-enum { PREFIXES_MAX = 16, HOOKS_MAX = 16, WAIT_MS = 25000 };
+enum { PREFIXES_MAX = 32, HOOKS_MAX = 16, WAIT_MS = 25000 };
 #define RETRY_FIRST (20 * ATL_MS)
 #define RETRY_LAST  (500 * ATL_MS)
 

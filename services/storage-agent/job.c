@@ -16,7 +16,8 @@
 static void read_credential(const struct storage_agent *agent, struct storage_definition *storage,
                             struct atl_arena *arena)
 {
-    const char *path = storage_credential_path(storage->type_name, storage->id, arena);
+    const char *path =
+        storage_credential_path(storage->type_name, storage->id, storage_settings(storage), arena);
     const struct atl_file *file = path != NULL ? atl_tree_cache_get(agent->tree_cache, path) : NULL;
     storage->secrets.credential =
         file != NULL ? storage_credential_read(storage->type_name, file->bytes, file->size, arena) : "";
@@ -160,6 +161,10 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
         (job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
          (job->volume.is_plain && job->volume.format == STORAGE_QCOW2 &&
           !storage_type_has_chains(job->storage->type_name)) ||
+         (job->volume.is_plain && job->volume.format == STORAGE_SUBVOL &&
+          (job->storage->formats & 1U << STORAGE_SUBVOL) == 0) ||
+         (storage_stream_of(job->storage, &job->volume) != NULL &&
+          !storage_volume_names_owner(&job->volume)) ||
          storage_volume_is_lun(&job->volume) != storage_type_has_luns(job->storage->type_name) ||
          job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES)))
         job->code =

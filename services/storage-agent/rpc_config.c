@@ -23,24 +23,40 @@ static bool is_server(const char *type)
     return driver != NULL && driver->is_backup_server;
 }
 
+static const char *credential_path_of(struct storage_job *job, const struct storage_definition *storage)
+{
+    return storage_credential_path(storage->type_name, storage->id, storage_settings(storage), &job->arena);
+}
+
+static bool shares_credential(struct storage_job *job, const struct storage_definition *storage)
+{
+    const char *path = credential_path_of(job, storage);
+    for (size_t i = 0; path != NULL && i < job->config.count; i++) {
+        const struct storage_definition *other = &job->config.storages[i];
+        const char *other_path = other != storage ? credential_path_of(job, other) : NULL;
+        if (other_path != NULL && strcmp(other_path, path) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Moves the password or the keyring out of the settings, and into the job. Returns the other settings. */
-static Atoll__Storage__V1__Config *take_credential(struct storage_job *job, const char *type, const char *id,
+static Atoll__Storage__V1__Config *take_credential(struct storage_job *job, const char *path,
                                                    Atoll__Storage__V1__Config *given, const char *removed)
 {
-    const char *path = storage_credential_path(type, id, &job->arena);
     if (path == NULL)
         return given;
-    const bool is_ceph = strncmp(path, STORAGE_CEPH_SECRETS, strlen(STORAGE_CEPH_SECRETS)) == 0;
+    const bool is_key = strncmp(path, STORAGE_SECRETS, strlen(STORAGE_SECRETS)) != 0;
     const struct atl_list names = atl_list_from_text(removed, &job->arena);
-    if (atl_list_has(&names, is_ceph ? "keyring" : "password"))
+    if (atl_list_has(&names, is_key ? "keyring" : "password"))
         job->credential_path = path;
     if (given == NULL)
         return NULL;
     Atoll__Storage__V1__Config *settings = atl_arena_copy(&job->arena, given, sizeof *given);
-    char **secret = is_ceph ? &settings->keyring : &settings->password;
+    char **secret = is_key ? &settings->keyring : &settings->password;
     if (*secret != NULL) {
         job->credential_path = path;
-        job->credential = is_ceph ? *secret : atl_arena_format(&job->arena, "password=%s\n", *secret);
+        job->credential = is_key ? *secret : atl_arena_format(&job->arena, "password=%s\n", *secret);
     }
     *secret = NULL;
     return settings;
@@ -146,17 +162,21 @@ static bool changes_setting(struct storage_job *job, const struct storage_defini
     return before == NULL || strcmp(before, after) != 0;
 }
 
-/* These settings reach into the host: any folder, any mount option, any program, any volume group. */
-static enum atl_code check_folders(struct storage_job *job, const struct storage_definition *storage,
+/* These settings reach into the host: any folder, any mount option, any program, any volume group or ZFS
+ * pool. */
+static enum atl_code check_folders(struct storage_job *job, const char *type,
+                                   const struct storage_definition *storage,
                                    const Atoll__Storage__V1__Config *set, const char *removed)
 {
     static const char *const modify[] = {"Sys.Modify", NULL};
-    static const char *const names[] = {"path", "content-dirs", "options", "program", "vgname"};
+    static const char *const names[] = {"path",   "content-dirs", "options",       "program",
+                                        "vgname", "pool",         "zfs-base-path", "keyring"};
+    const size_t count = ATL_COUNT(names) - (strncmp(type, "zfs", 3) == 0 ? 0 : 3);
     struct atl_error cause = {0};
     if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
                                &cause) == ATL_OK)
         return ATL_OK;
-    for (size_t i = 0; i < ATL_COUNT(names); i++)
+    for (size_t i = 0; i < count; i++)
         if (changes_setting(job, storage, set, removed, names[i]))
             return atl_fail(&job->err, cause.code, names[i], "%s for option '%s'", cause.text, names[i]);
     return ATL_OK;
@@ -218,14 +238,16 @@ static void prepare_new_server(struct storage_job *job)
 static void prepare_new_credential(struct storage_job *job)
 {
     Atoll__Storage__V1__CreateRequest *create = atl_arena_copy(&job->arena, job->input, sizeof *create);
-    create->config = take_credential(job, create->type, create->storage, create->config, NULL);
+    create->config = take_credential(
+        job, storage_credential_path(create->type, create->storage, create->config, &job->arena),
+        create->config, NULL);
     job->input = &create->base;
 }
 
 /* Without one in the request, the storage uses a file that an administrator has put into the tree. */
 static void give_credential(struct storage_job *job, struct storage_definition *storage)
 {
-    const char *path = storage_credential_path(storage->type_name, storage->id, &job->arena);
+    const char *path = credential_path_of(job, storage);
     const struct atl_file *file = path != NULL ? atl_tree_cache_get(job->agent->tree_cache, path) : NULL;
     const char *text = job->credential != NULL ? job->credential : file != NULL ? file->bytes : "";
     storage->secrets.credential =
@@ -240,7 +262,7 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
     const Atoll__Storage__V1__CreateRequest *create = (const void *)input;
     struct atl_buf text = {0};
     struct storage_change change = {.ret_text = &text, .errors = &job->errors, .err = &job->err};
-    job->code = check_folders(job, NULL, create->config, NULL);
+    job->code = check_folders(job, create->type, NULL, create->config, NULL);
     if (job->code == ATL_OK && is_server(create->type))
         prepare_new_server(job);
     else
@@ -292,7 +314,7 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
     if (storage != NULL)
         job->code = is_server(storage->type_name)
                         ? check_server_change(job, storage, update)
-                        : check_folders(job, storage, update->config, update->delete_);
+                        : check_folders(job, storage->type_name, storage, update->config, update->delete_);
     if (job->code == ATL_OK && storage != NULL && is_server(storage->type_name)) {
         Atoll__Storage__V1__UpdateRequest *copy = atl_arena_copy(&job->arena, update, sizeof *copy);
         struct storage_server_change *change = storage_server_prepare(job, update->storage, update->config);
@@ -302,7 +324,8 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
         job->extra = change;
     } else if (storage != NULL) {
         Atoll__Storage__V1__UpdateRequest *copy = atl_arena_copy(&job->arena, update, sizeof *copy);
-        copy->config = take_credential(job, storage->type_name, storage->id, update->config, update->delete_);
+        copy->config =
+            take_credential(job, credential_path_of(job, storage), update->config, update->delete_);
         job->input = &copy->base;
     }
     if (job->code != ATL_OK)
@@ -331,8 +354,8 @@ void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *inp
         change->removes_storage = true;
         job->extra = change;
     }
-    if (storage != NULL)
-        job->credential_path = storage_credential_path(storage->type_name, storage->id, &job->arena);
+    if (storage != NULL && !shares_credential(job, storage))
+        job->credential_path = credential_path_of(job, storage);
     begin_edit(job, remove_storage, NULL);
 }
 

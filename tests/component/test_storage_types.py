@@ -1,15 +1,18 @@
 #!/usr/bin/python3
 """Storages that storage-worker serves, with real guests and real servers: a strict plugin, RBD, CephFS and GlusterFS."""
 import concurrent.futures
+import contextlib
 import hashlib
 import lzma
 import os
+import tempfile
 import time
 import unittest
 from pathlib import Path
 from typing import Any, cast
 
 import support_path  # noqa: F401
+from support.btrfs import mount_btrfs
 from support.ceph import Ceph
 from support.deploy import guests
 from support.node import NodeEnv
@@ -23,10 +26,16 @@ IMAGE = f"local:import/{os.path.basename(guests.DISK)}"
 env = cast(NodeEnv, None)
 rest = cast(Rest, None)
 ceph = cast(Ceph, None)
+btrfs = ""
 
 
 def setUpModule() -> None:
-    global env, rest, ceph
+    global env, rest, ceph, btrfs
+    clean_up = contextlib.ExitStack()
+    unittest.addModuleCleanup(clean_up.close)
+    btrfs = clean_up.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")) + "/btrfs"
+    os.chmod(os.path.dirname(btrfs), 0o755)
+    mount_btrfs(btrfs, clean_up, True)
     env = NodeEnv()
     unittest.addModuleCleanup(env.stop)
     rest = env.rest
@@ -56,6 +65,7 @@ def remove_guests() -> None:
 class Devices:
     """Every type with devices passes these."""
     STORAGE = ""
+    NAME = "vm-100-{}"
 
     def setUp(self) -> None:
         self.case = cast(unittest.TestCase, self)
@@ -82,7 +92,7 @@ class Devices:
     def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
         store = self.STORAGE
         env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
-        self.case.assertEqual(volumes(store), [f"{store}:vm-100-{name}" for name in ("cloudinit", "disk-0", "disk-1")])
+        self.case.assertEqual(volumes(store), [f"{store}:{self.NAME.format(name)}" for name in ("cloudinit", "disk-0", "disk-1")])
         self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
         do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
         do("put", "qemu", 100, "resize", disk="virtio1", size="64M")
@@ -90,7 +100,7 @@ class Devices:
         do("post", "qemu", 100, "snapshot", "one", "rollback")
         self.case.assertEqual(self.in_vm(100, "cat /dev/.memory; head -c 6 /dev/vdb"), "kept\nbefore")
         with self.case.assertRaisesRegex(ApiError, "guest 100 uses it"):
-            do("delete", "storage", store, "content", "vm-100-disk-0")
+            do("delete", "storage", store, "content", self.NAME.format("disk-0").replace("/", "%2F"))
 
     def test_a_restore_leaves_no_old_data(self) -> None:
         data = os.urandom(1 << 16) + bytes(5 << 20) + b"end"
@@ -125,7 +135,7 @@ class Devices:
         do("put", "lxc", 100, "resize", disk="mp0", size="64M")
         do("post", "lxc", 100, "status", "start")
         self.case.assertEqual(self.in_ct(100, "cat /data/file"), "before")
-        self.case.assertGreater(int(self.in_ct(100, "df -m /data").split()[-5]), 50)
+        self.case.assertEqual(self.in_ct(100, "dd if=/dev/zero of=/data/large bs=1M count=45 conv=fsync && echo fits"), "fits")
 
     def test_linked_clones_at_once(self) -> None:
         do("post", "qemu", vmid=100, memory=32, scsi0=f"{self.STORAGE}:0.001")
@@ -223,6 +233,44 @@ class Rbd(Devices, unittest.TestCase):
         do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
         do("delete", "qemu", 100)
         self.assertLess(time.monotonic() - began, 6)  # one attempt to connect takes that long
+
+
+class Btrfs(Devices, unittest.TestCase):
+    STORAGE = "butter"
+    NAME = "100/vm-100-{}.raw"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        rest.post("/storage", storage="butter", type="btrfs", path=btrfs, content="images,rootdir,iso")
+
+    def test_the_driver_conforms(self) -> None:
+        os.makedirs(f"{env.folder}/btrfs/storage-worker")
+        env.run(CONFORMANCE, "--type=btrfs", f"{BUILD}/bin/atoll-storage-driver {env.folder}/btrfs {env.folder}/btrfs",
+                f"path={btrfs}", timeout=300)
+
+    def test_files_lie_beside_subvolumes(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0="butter:0.001,format=qcow2", scsi1="butter:0.001", start=1)
+        do("post", "qemu", 100, "snapshot", snapname="one")
+        self.assertEqual(sorted(os.listdir(f"{btrfs}/images/100")), ["vm-100-disk-0.qcow2", "vm-100-disk-1", "vm-100-disk-1@one"])
+        self.assertNotIn('"direct":true', env.run("ps", "-eww", "-o", "args").stdout)
+        with self.assertRaisesRegex(ApiError, "not on a btrfs file system"):
+            rest.post("/storage", storage="wrong", type="btrfs", path=f"{env.folder}/plain")
+
+    def test_a_folder_goes_with_the_subvolumes_in_it(self) -> None:
+        do("post", "storage", "butter", "content", vmid=100, filename="subvol-100-disk-0.subvol", size="16M", format="subvol")
+        for path in ("a", "a/b", "a/b/c"):
+            env.run("btrfs", "subvolume", "create", f"{btrfs}/images/100/subvol-100-disk-0.subvol/{path}")
+        do("delete", "storage", "butter", "content", "100%2Fsubvol-100-disk-0.subvol")
+        self.assertEqual(os.listdir(f"{btrfs}/images/100"), [])
+
+    def test_a_folder_becomes_an_image_without_quotas(self) -> None:
+        env.make_ct(100, rootfs="butter:0.03")
+        self.in_ct(100, "echo kept >/file; chown 7:8 /file")
+        do("post", "lxc", 100, "status", "stop")
+        do("post", "lxc", 100, "move_volume", volume="rootfs", storage="local", delete=1)
+        self.assertEqual(do("get", "lxc", 100, "config")["rootfs"].split(",")[0], "local:100/vm-100-disk-0.raw")
+        do("post", "lxc", 100, "status", "start")
+        self.assertEqual(self.in_ct(100, "cat /file; stat -c %u:%g:%a /file /"), "kept\n7:8:644\n0:0:755")
 
 
 class Mounted(unittest.TestCase):

@@ -220,7 +220,7 @@ class Step:
 
     def replicate(self) -> Life | None:
         life, target = self.life, self.other_node()
-        if self.world.is_shared or not self.world.has_files or life.state == "hibernated":
+        if self.world.is_shared or not (self.world.has_files or self.world.storages.has_streams) or life.state == "hibernated":
             return None
         if self.has_job():
             self.wait_for_job(life, f"n{target}")
@@ -233,7 +233,7 @@ class Step:
         return life.but(replica=(target, life.moments))
 
     def fail_over(self) -> Life | None:
-        """Loses the writes since the last run, and the snapshots."""
+        """Loses the writes since the last run. Only streams bring the snapshots along, without their memory."""
         life = self.replicate()
         if life is None or life.replica is None:
             return None
@@ -241,7 +241,8 @@ class Step:
         self.write()
         if life.state == "running":
             self.world.do(life, "post", "status/stop")
-        moved = life.but(node=life.replica[0], moments=life.replica[1], state="stopped", snapshots={}, replica=None)
+        kept = {name: Snapshot(saved.disks, False) for name, saved in life.snapshots.items() if self.world.storages.has_streams}
+        moved = life.but(node=life.replica[0], moments=life.replica[1], state="stopped", snapshots=kept, replica=None)
         wait_for_api("the end of the guest's tasks", LIMIT_S, lambda: all(
             "endtime" in task for task in self.world.rest(moved).get("/cluster/tasks") if task.get("id") == str(life.vmid)))
         self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0",

@@ -6,6 +6,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from support.btrfs import mount_btrfs
 from support.ceph import Ceph
 from support.plugins import detach_devices, install_plugins
 from support.testbed import Testbed
@@ -15,7 +16,11 @@ STORAGES = ("one", "two")
 
 class Folders:
     """Two local dir storages."""
-    is_shared = has_chains = False
+    is_shared = has_chains = has_streams = False
+
+    @staticmethod
+    def prepare(pool: str, clean_up: contextlib.ExitStack) -> None:
+        """Runs before the nodes start."""
 
     def __init__(self, testbed: Testbed, pool: str, clean_up: contextlib.ExitStack) -> None:
         self.testbed, self.pool, self.clean_up = testbed, pool, clean_up
@@ -71,6 +76,25 @@ class Mixed(Strict):
         (Folders if self.has_files(volid.split(":")[0]) else Strict).export(self, node, volid, target)
 
 
+class Btrfs(Folders):
+    """Two btrfs file systems on each node that has guests. Only the first has quotas."""
+    has_streams = True
+
+    @staticmethod
+    def prepare(pool: str, clean_up: contextlib.ExitStack) -> None:
+        for node in (1, 2):
+            for name in STORAGES:
+                mount_btrfs(f"{pool}/n{node}/{name}", clean_up, name == STORAGES[0])
+
+    def settings(self, name: str) -> dict[str, Any]:
+        for node in (1, 2):
+            self.testbed.exec(node, "ln", "-s", f"{self.pool}/n{node}/{name}", f"/srv/{name}")
+        return {"type": "btrfs", "path": f"/srv/{name}", "nodes": "n1,n2"}
+
+    def has_files(self, _name: str) -> bool:
+        return False
+
+
 class Chains(Folders):
     """Two shared storages of tests/support/group_plugin.py, with qcow2 chains."""
     is_shared = has_chains = True
@@ -121,4 +145,5 @@ class Rbd(Folders):
         self.ceph.run("rbd", "export", "--no-progress", f"{pool}/{name.split('/')[-1]}", target)
 
 
-KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "chain": Chains, "rbd": Rbd}
+KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "chain": Chains, "rbd": Rbd,
+         "btrfs": Btrfs}

@@ -127,6 +127,7 @@ def lives(options: argparse.Namespace) -> Iterator[tuple[str, int]]:
 
 
 def set_up(testbed: Testbed, pool: str, kind: str, clean_up: contextlib.ExitStack) -> Folders:
+    KINDS[kind].prepare(pool, clean_up)
     testbed.up(3)
     testbed.make_cluster()
     testbed.upload_images()

@@ -101,7 +101,7 @@ class World:
                  *(self.rest(life).get(self.path(life, f"snapshot/{name}/config")) for name in self.snapshot_names(life))]
         has_job = any(job["guest"] == life.vmid for job in self.rest(life).get("/cluster/replication"))
         found = []
-        for node in [life.node] if self.is_shared or has_job else self.testbed.numbers():
+        for node in [life.node] if self.is_shared or has_job else (1, 2):
             for storage in STORAGES:
                 rows = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content", vmid=life.vmid)
                 found += [f"{row['volid']} on n{node}" for row in rows

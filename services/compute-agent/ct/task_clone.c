@@ -75,6 +75,33 @@ static enum atl_code check_shared(struct clone_op *op, char *storage, struct atl
                     op->request->target);
 }
 
+/* A container cannot mount the qcow2 image that a linked clone of a file would be. */
+static enum atl_code link_volume(struct clone_op *op, char *volume, const char **ret_clone,
+                                 struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    Atoll__Storage__V1__LinkRequest request = pb_storage_link_request();
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const ProtobufCMessage *output = NULL;
+    if (op->request->full || op->request->storage != NULL || op->request->snapname != NULL ||
+        !op->checked.now->config->template_)
+        return ATL_OK;
+    enum atl_code code =
+        compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
+    if (code != ATL_OK || !info->linkable || !info->grows_outside)
+        return code;
+    request.volid = volume;
+    request.vmid = worker->vmid;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_Link, .input = &request.base, .to_the_end = true};
+    code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_clone = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
+    atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);
+    return ATL_OK;
+}
+
 static enum atl_code copy_volume(struct clone_op *op, char *volume, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
@@ -91,6 +118,8 @@ static enum atl_code copy_volume(struct clone_op *op, char *volume, struct atl_e
                                                      compute_ct_bandwidth_limit(op->request->bwlimit));
     enum atl_code code = is_remote(op) ? check_shared(op, request.storage, err) : ATL_OK;
     if (code == ATL_OK)
+        code = link_volume(op, volume, &copy, err);
+    if (code == ATL_OK && copy == NULL)
         code = compute_guest_copy_volume(&worker->guest, &request, &copy, err);
     if (code != ATL_OK)
         return code;
@@ -175,7 +204,7 @@ static enum atl_code create_clone(struct clone_op *op, struct atl_error *err)
     enum atl_code code = plan_clone(op, err);
     if (code != ATL_OK)
         return code;
-    atl_task_log(worker->task, "creating CT %" PRIu32 " as a full clone of CT %" PRIu32, worker->vmid,
+    atl_task_log(worker->task, "creating CT %" PRIu32 " as a clone of CT %" PRIu32, worker->vmid,
                  op->source.vmid);
     compute_crash_at_step(worker->task, "ct-clone-checked");
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;

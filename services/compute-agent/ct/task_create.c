@@ -32,6 +32,17 @@ struct create_op {
     Atoll__Lxc__V1__Mount root; /* the root volume */
 };
 
+/* The allocation reports a storage that cannot be used. */
+static bool has_quotas(struct compute_ct_task *worker, char *storage)
+{
+    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    const ProtobufCMessage *output = NULL;
+    request.storage = storage;
+    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0, &worker->arena,
+                         &output, NULL) == ATL_OK &&
+           ((const Atoll__Storage__V1__CheckReply *)output)->quotas;
+}
+
 static enum atl_code alloc_volume(struct create_op *create_op, const char *field, const char *store,
                                   uint64_t bytes, const Atoll__Storage__V1__AllocatedVolume **ret_volume,
                                   struct atl_error *err)
@@ -41,10 +52,11 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
     request.storage = atl_arena_strdup(&worker->arena, store);
     request.vmid = worker->vmid;
     pb_storage_alloc_request_set_purpose(&request, "rootdir");
-    pb_storage_alloc_request_set_format(&request, bytes > 0 ? "raw" : "subvol");
+    const bool is_image = bytes > 0 && !has_quotas(worker, request.storage);
+    pb_storage_alloc_request_set_format(&request, is_image ? "raw" : "subvol");
     request.size_bytes = bytes;
     pb_storage_alloc_request_set_root_id(&request, create_op->root_id);
-    if (bytes > 0)
+    if (is_image)
         pb_storage_alloc_request_set_filesystem(&request, "ext4");
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
     enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);

@@ -76,6 +76,8 @@ static enum atl_code grow_or_undo(struct compute_ct_task *worker, const struct d
     const char *path = disk->info->path;
     const bool running = compute_ct_task_is_running(worker, worker->vmid);
     struct atl_error undo = {0};
+    if (strcmp(disk->info->format, "subvol") == 0) /* only its quota grows */
+        return grow_image(worker, disk, bytes, running, err);
     enum atl_code code = driver->grow_check != NULL
                              ? driver->grow_check(path, bytes - size_before(disk), running, err)
                              : ATL_OK;
@@ -130,7 +132,7 @@ static enum atl_code resize_disk(struct compute_ct_task *worker, struct atl_erro
         return atl_fail(err, ATL_E_STATE, NULL, "the volumes of a template cannot be resized");
     if (!find_disk(worker, request->disk, &disk, &error))
         return atl_fail(err, error.code, error.field, "%s", error.text);
-    if (strcmp(disk.info->format, "raw") != 0)
+    if (disk.info->size_bytes == 0 && strcmp(disk.info->format, "raw") != 0)
         return atl_fail(err, ATL_E_STATE, "disk", "%s is not an image and has no size limit", request->disk);
     /* The retry of a failed resize must not add to the image again. */
     uint64_t base = request->size[0] == '+' ? size_before(&disk) : disk.info->size_bytes;

@@ -96,14 +96,15 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
                                        struct atl_error *err)
 {
     struct atl_arena *arena = &move_op->worker->arena;
-    const char *slash = strrchr(move->volid, '/');
+    const char *name = strrchr(move->volid, strchr(move->volid, '/') != NULL ? '/' : ':') + 1;
     const ProtobufCMessage *output = NULL;
     Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
     request.storage = atl_arena_strdup(arena, move->to_storage);
     request.vmid = move_op->worker->vmid;
     pb_storage_receive_request_set_purpose(&request, "rootdir");
     request.format = atl_arena_strdup(arena, move->format);
-    request.name = slash != NULL ? atl_arena_strdup(arena, slash + 1) : NULL;
+    request.name = atl_arena_strdup(arena, name);
+    request.stream = request.has_stream = move->stream != NULL;
     request.size_bytes = move->size_bytes;
     pb_storage_receive_request_set_used_bytes(&request, move->used_bytes);
     if (snapshot != NULL) {
@@ -150,6 +151,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     request.volid = atl_arena_strdup(&worker->arena, move->volid);
     pb_storage_send_request_copy_snapshot(&request, &worker->arena, snapshot);
     request.offer = receiver->offer;
+    request.stream = request.has_stream = move->stream != NULL;
     request.target_storage =
         atl_arena_strndup(&worker->arena, receiver->volid, strcspn(receiver->volid, ":"));
     request.has_bwlimit_kib_s = move_op->spec->has_limit_kib_s;

@@ -13,7 +13,6 @@ struct compute_move_hooks {
     void (*finish_ct_move)(struct compute_ct_move_op *move_op);
     enum atl_code (*plan_move)(struct compute_move_source *source, struct atl_error *err);
     enum atl_code (*prepare_move)(struct compute_move_source *source, struct atl_error *err);
-    enum atl_code (*start_mirrors)(struct compute_move_source *source, struct atl_error *err);
     void (*finish_move)(struct compute_move_source *source);
     void (*track_arrival)(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare);
 };

@@ -263,6 +263,8 @@ static enum atl_code fill_precondition(struct compute_vm_module *qemu,
         volumes[i].format = suffix != NULL ? suffix + 1 : NULL;
         volumes[i].shared =
             compute_move_shared(check_op.storage_configs, check_op.storage_count, volumes[i].storage);
+        volumes[i].stream =
+            compute_move_stream(check_op.storage_configs, check_op.storage_count, &volumes[i]);
         if (!volumes[i].declared_shared && !volumes[i].shared)
             add_disk(reply, &volumes[i], arena);
     }

@@ -44,6 +44,7 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;
     move->shared = info->has_shared && info->shared;
     move->format = info->format;
+    move->stream = info->stream;
     move->size_bytes = info->size_bytes;
     move->used_bytes = info->has_used_bytes ? info->used_bytes : info->size_bytes;
     return ATL_OK;
@@ -65,12 +66,14 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
     const char **formats = atl_arena_array(arena, const char *, reply->n_format + 1);
     for (size_t i = 0; i < reply->n_format; i++)
         formats[i] = reply->format[i];
-    *ret = (struct compute_ct_move_storage){.storage = storage,
-                                            .usable = reply->exists && reply->enabled && reply->on_node &&
-                                                      reply->active && reply->takes_content,
-                                            .reason = reply->reason,
-                                            .formats = formats,
-                                            .avail_bytes = reply->has_avail_bytes ? reply->avail_bytes : 0};
+    *ret = (struct compute_ct_move_storage){
+        .storage = storage,
+        .usable = reply->exists && reply->enabled && reply->on_node && reply->active && reply->takes_content,
+        .reason = reply->reason,
+        .formats = formats,
+        .stream = reply->stream,
+        .takes_snapshots = reply->has_takes_snapshots ? reply->takes_snapshots : reply->n_format > 1,
+        .avail_bytes = reply->has_avail_bytes ? reply->avail_bytes : 0};
     return ATL_OK;
 }
 
@@ -136,17 +139,20 @@ static enum atl_code report_errors(struct compute_ct_move_op *move_op, const str
                     errors->count > 1 ? " (and more, see the log)" : "");
 }
 
-/* A storage that has no folders cannot take snapshots from another node. */
+/* Snapshots need the same stream on both storages, or a target that takes them as copies. */
 static void check_snapshots(struct compute_ct_move_op *move_op, const struct compute_ct_move_target *target,
                             struct atl_errors *errors)
 {
-    for (const struct compute_ct_move *move = move_op->moves; move < move_op->moves + move_op->count;
-         move++) {
-        const char *snapshot = move->copy ? compute_ct_move_snapshots(&move_op->worker->doc, move)[0] : NULL;
-        for (size_t i = 0; snapshot != NULL && i < target->storage_count; i++) {
+    for (struct compute_ct_move *move = move_op->moves; move < move_op->moves + move_op->count; move++) {
+        for (size_t i = 0; move->copy && i < target->storage_count; i++) {
             const struct compute_ct_move_storage *storage = &target->storages[i];
-            if (strcmp(storage->storage, move->to_storage) == 0 && storage->formats[0] != NULL &&
-                storage->formats[1] == NULL)
+            if (strcmp(storage->storage, move->to_storage) != 0 || !storage->usable)
+                continue;
+            if (move->stream != NULL &&
+                (storage->stream == NULL || strcmp(move->stream, storage->stream) != 0))
+                move->stream = NULL;
+            const char *snapshot = compute_ct_move_snapshots(&move_op->worker->doc, move)[0];
+            if (snapshot != NULL && !storage->takes_snapshots)
                 atl_errors_add(errors, move->name,
                                "snapshot '%s' cannot be migrated to storage '%s'; delete the snapshot first",
                                snapshot, storage->storage);

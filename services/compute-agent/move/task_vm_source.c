@@ -104,6 +104,7 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
                             volume->volid);
         volume->has_native_snapshots = keeps_snapshots(info);
+        volume->stream = is_remote(source) ? NULL : info->stream;
         volume->path = info->path;
         volume->format = info->format;
         volume->size_bytes = info->size_bytes;
@@ -215,6 +216,7 @@ static void store_target_info(struct compute_move_source *source, const Atoll__Q
                                           .usable = one->usable,
                                           .reason = one->reason,
                                           .formats = formats,
+                                          .stream = one->stream,
                                           .avail_bytes = one->has_avail_bytes ? one->avail_bytes : 0};
     }
     for (size_t i = 0; i < host_info->n_missing_bridge; i++)
@@ -260,6 +262,7 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
     atl_assert(answer->facts != NULL);
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
     store_target_info(source, answer->facts);
+    compute_move_match_streams(&source->input, &worker->arena, errors);
     compute_move_check(&source->input, errors);
     return report_errors(source, errors, err);
 }
@@ -316,7 +319,43 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     planned->used_bytes = volume->used_bytes;
     planned->move = atl_arena_strdup(arena, compute_move_to_text(volume->move));
     pb_qemu_moving_copy_generation(planned, arena, volume->generation);
+    planned->by_stream = planned->has_by_stream = volume->by_stream;
     return planned;
+}
+
+/* These volumes must be complete before the target's QEMU opens them. */
+static enum atl_code send_streams(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    Atoll__Qemu__V1__Prepare *offer = message.prepare = pb_qemu_prepare_new(&worker->arena);
+    const Atoll__Qemu__V1__MigrationMessage *ready = NULL;
+    const struct compute_move_volume *volumes = source->input.volumes;
+    for (size_t i = 0; i < source->input.volume_count; i++)
+        if (volumes[i].by_stream)
+            pb_qemu_prepare_add_moving(offer, &worker->arena, NULL, describe_volume(source, &volumes[i]));
+    if (offer->n_moving == 0)
+        return ATL_OK;
+    const uint64_t limit = (compute_move_source_limit(source) / 1024 + offer->n_moving - 1) / offer->n_moving;
+    enum atl_code code = compute_move_track_changes(source, err);
+    if (code == ATL_OK)
+        code = compute_move_send_message(&source->link, "offer", &message, err);
+    if (code == ATL_OK)
+        code = compute_move_source_receive_message(source, "ready", false, &ready, err);
+    for (size_t i = 0, at = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+        if (!volumes[i].by_stream)
+            continue;
+        if (at == ready->n_moved || ready->moved[at]->offer == NULL)
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
+        atl_task_log(worker->task, "%s: sending a %s stream", volumes[i].name, volumes[i].stream);
+        code = compute_move_send_volume(worker, &volumes[i], ready->moved[at++]->offer, limit, &source->jobs,
+                                        err);
+    }
+    if (code == ATL_OK)
+        code = compute_move_jobs_done(worker, &source->jobs, err);
+    if (code == ATL_OK)
+        source->jobs.count = 0;
+    return code;
 }
 
 /* The copy of a linked clone has no base. The target finds the layers of a chain by itself. */
@@ -338,6 +377,8 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     Atoll__Qemu__V1__Prepare *prepare = pb_qemu_prepare_new(&worker->arena);
     ATL_FREE_AT_EXIT char *xml = NULL;
     enum atl_code code = compute_move_hooks.prepare_move(source, err);
+    if (code == ATL_OK)
+        code = send_streams(source, err);
     if (code != ATL_OK)
         return code;
     source->prepare = message.prepare = prepare;
@@ -424,8 +465,10 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
     if (source->input.running &&
         compute_move_retry(worker, action, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL, "the guest stays here, but cannot be resumed: %s", error.text);
-    if (source->input.running)
+    if (source->input.running) {
         compute_qmp_close_remotes(worker);
+        compute_move_forget_changes(source);
+    }
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RESUMED);
     if (compute_move_retry(worker, compute_move_unlock, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot remove the lock 'migrate': %s", error.text);
@@ -467,7 +510,7 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
         if (volume->move == COMPUTE_MOVE_NONE)
             continue;
         const Atoll__Qemu__V1__Moved *to = moved < ready->n_moved ? ready->moved[moved++] : NULL;
-        if (volume->move != COMPUTE_MOVE_COPY || volume->generation != NULL)
+        if (volume->move != COMPUTE_MOVE_COPY || volume->generation != NULL || volume->by_stream)
             continue;
         if (to == NULL || to->offer == NULL)
             return atl_fail(err, ATL_E_UNAVAILABLE, volume->name,

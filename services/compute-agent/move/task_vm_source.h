@@ -18,6 +18,7 @@ struct compute_move_source {
     bool was_running;                               /* neither stopped nor paused */
     bool locked;                                    /* the file may have `lock: migrate` */
     bool committed;
+    int64_t replica_time;              /* of the last update of the replica */
     atl_ns stopped_at;                 /* start of the downtime; 0: none */
     Atoll__Qemu__V1__Rename **renames; /* only between clusters */
     size_t rename_count;
@@ -53,10 +54,21 @@ ATL_MUST_CHECK enum atl_code compute_move_source_receive_message(
 /* Bytes/s; 0: no limit. */
 uint64_t compute_move_source_limit(const struct compute_move_source *source);
 
-/* Starts mirroring a volume to the target's QEMU: all of it, or only new writes if it has a replica. */
+/* Starts mirroring a volume to the target's QEMU: all of it, or only new writes if the target has a copy. */
 ATL_MUST_CHECK enum atl_code compute_move_start_mirror(struct compute_move_source *source,
                                                        const struct compute_move_volume *volume,
                                                        struct atl_error *err);
+
+/* vm_changes.c: the writes of a running guest since the target got its copy of a disk, as a replica or a
+ * stream. */
+bool compute_move_has_copy(const struct compute_move_volume *volume);
+/* Call it before the streams begin. */
+ATL_MUST_CHECK enum atl_code compute_move_track_changes(struct compute_move_source *source,
+                                                        struct atl_error *err);
+void compute_move_forget_changes(struct compute_move_source *source);
+/* Sends the changes to the target's QEMU, and starts the mirrors of these disks. */
+ATL_MUST_CHECK enum atl_code compute_move_mirror_copies(struct compute_move_source *source,
+                                                        struct atl_error *err);
 
 /* Sends the disks and memory of a running guest. On success the guest is paused here. */
 ATL_MUST_CHECK enum atl_code compute_move_source_transfer(struct compute_move_source *source,

@@ -31,6 +31,8 @@ struct target {
     const Atoll__Qemu__V1__Prepare *prepare; /* NULL: not received yet */
     Atoll__Qemu__V1__Moved **moved;
     size_t moved_count;
+    Atoll__Qemu__V1__Moved **streamed; /* the volumes of `offer` */
+    size_t streamed_count;
     struct compute_move_jobs jobs; /* receive jobs of the storage-agent */
     bool started;                  /* this worker started a QEMU process */
     bool takes_bitmaps;
@@ -122,6 +124,7 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
     info->content = ask->content;
     info->usable = reply->exists && reply->enabled && reply->on_node && reply->active && reply->takes_content;
     info->reason = reply->reason;
+    info->stream = reply->stream;
     info->format = reply->format;
     info->n_format = reply->n_format;
     info->has_avail_bytes = reply->has_avail_bytes;
@@ -175,6 +178,39 @@ static bool has_move_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_m
     return strcmp(planned->move, compute_move_to_text(move)) == 0;
 }
 
+static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__Prepare *offer,
+                                  struct atl_error *err)
+{
+    struct compute_vm_task *worker = &target->worker;
+    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    target->streamed = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, offer->n_moving + 1);
+    for (size_t i = 0; i < offer->n_moving; i++) {
+        Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
+        moved->name = offer->moving[i]->name;
+        const enum atl_code code =
+            compute_move_receive_volume(worker, offer->moving[i], moved, &target->jobs, err);
+        if (code != ATL_OK)
+            return code;
+        target->streamed[target->streamed_count++] = moved;
+    }
+    message.moved = target->streamed;
+    message.n_moved = target->streamed_count;
+    return compute_move_send_message(&target->link, "ready", &message, err);
+}
+
+/* They come in the order of `offer`. The source has seen their jobs succeed. */
+static enum atl_code find_streamed(struct target *target, Atoll__Qemu__V1__Moved *moved,
+                                   struct atl_error *err)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < target->moved_count; i++)
+        at += target->prepare->moving[i]->by_stream;
+    if (at >= target->streamed_count)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the source node");
+    moved->volid = target->streamed[at]->volid;
+    return ATL_OK;
+}
+
 /* Creates an empty volume, or one that the storage-agents fill. */
 static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1__Moving *planned,
                                    struct atl_error *err)
@@ -185,6 +221,8 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
     enum atl_code code = ATL_OK;
     if (planned->generation != NULL)
         moved->volid = planned->volid; /* the replica */
+    else if (planned->by_stream)
+        code = find_streamed(target, moved, err);
     else if (has_move_mode(planned, COMPUTE_MOVE_COPY))
         code = compute_move_receive_volume(worker, planned, moved, &target->jobs, err);
     else
@@ -357,6 +395,7 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     struct compute_vm_task *worker = &target->worker;
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     target->prepare = prepare;
+    target->jobs.count = 0; /* the streams have arrived */
     target->moved = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, prepare->n_moving + 1);
     enum atl_code code = is_remote(target) ? read_remote_file(target, err) : read_locked_file(target, err);
     if (code == ATL_OK)
@@ -512,6 +551,8 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
             return code;
         if (strcmp(message->kind, "ask") == 0 && message->ask != NULL)
             code = handle_ask(target, message->ask, err);
+        else if (strcmp(message->kind, "offer") == 0 && message->prepare != NULL && !is_remote(target))
+            code = handle_offer(target, message->prepare, err);
         else if (strcmp(message->kind, "prepare") == 0 && message->prepare != NULL)
             code = handle_prepare(target, message->prepare, err);
         else if (strcmp(message->kind, "commit") == 0 && target->prepare != NULL)
@@ -529,10 +570,13 @@ static void roll_back(struct target *target)
 {
     struct compute_vm_task *worker = &target->worker;
     struct atl_error error = {0};
-    const char **volumes = atl_arena_array(&worker->arena, const char *, target->moved_count + 1);
+    const char **volumes =
+        atl_arena_array(&worker->arena, const char *, target->moved_count + target->streamed_count + 1);
     size_t count = 0;
+    for (size_t i = 0; i < target->streamed_count; i++)
+        volumes[count++] = target->streamed[i]->volid;
     for (size_t i = 0; i < target->moved_count; i++)
-        if (target->prepare->moving[i]->generation == NULL)
+        if (target->prepare->moving[i]->generation == NULL && !target->prepare->moving[i]->by_stream)
             volumes[count++] = target->moved[i]->volid;
     if (target->prepare != NULL)
         compute_vm_kill_tpm(worker);

@@ -6,7 +6,6 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "move/crash.h"
-#include "move/hooks.h"
 #include "move/task_vm_source.h"
 #include "task/wait.h"
 
@@ -79,7 +78,7 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
                            COMPUTE_JSON({"job-id", .text = job}, {"device", .text = name},
                                         {"target", .text = compute_qmp_remote_node(worker, volume->name)},
                                         {"auto-dismiss", .json = json_object_new_boolean(false)},
-                                        {"sync", .text = volume->generation != NULL ? "none" : "full"},
+                                        {"sync", .text = compute_move_has_copy(volume) ? "none" : "full"},
                                         {"speed", .json = json_object_new_uint64(limit)}),
                            err);
 }
@@ -130,10 +129,10 @@ static enum atl_code start_mirrors(struct compute_move_source *source, struct at
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
             code = compute_qmp_open_remote(worker, source->input.volumes[i].name, socket, err);
     if (code == ATL_OK)
-        code = compute_move_hooks.start_mirrors(source, err);
+        code = compute_move_mirror_copies(source, err);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
-            source->input.volumes[i].generation == NULL)
+            !compute_move_has_copy(&source->input.volumes[i]))
             code = compute_move_start_mirror(source, &source->input.volumes[i], err);
     return code;
 }

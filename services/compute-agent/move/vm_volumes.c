@@ -73,6 +73,7 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
     request.size_bytes = planned->size_bytes;
     request.has_used_bytes = planned->has_used_bytes;
     request.used_bytes = planned->used_bytes;
+    request.stream = request.has_stream = planned->by_stream;
     enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0,
                                        &worker->arena, &output, err);
     if (code != ATL_OK)
@@ -96,6 +97,7 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
     const ProtobufCMessage *output = NULL;
     request.volid = atl_arena_strdup(&worker->arena, volume->volid);
     request.offer = &to;
+    request.stream = request.has_stream = volume->by_stream;
     request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);
     pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
     enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0,

@@ -1,4 +1,6 @@
 /* Replication: a guest that has come to this node takes over its replica. */
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/replication/v1/replica.msg.h"
@@ -117,55 +119,111 @@ static enum atl_code drop_namesakes(struct compute_guest_task *guest,
     return compute_replica_drop(guest, NULL, &kept, err);
 }
 
-/* --- snapshots: a replica holds only the current state of a disk --- */
+/* --- snapshots: a replica has those of its last run if its storage has streams, and otherwise none --- */
 
-/* Counts the volumes of a snapshot that are replicas on this node, and those that have the snapshot's data.
- */
-static void count_volumes(struct compute_guest_task *guest, const Atoll__Replication__V1__Replica *replica,
-                          const char *name, size_t *ret_lost, size_t *ret_intact)
+static bool has_snapshot(const Atoll__Storage__V1__VolumeInfo *info, const char *name)
+{
+    for (size_t i = 0; i < info->n_snapshot_names; i++)
+        if (strcmp(info->snapshot_names[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* The volumes of a snapshot that lack its data on this node, and those that have it. */
+struct survivors {
+    size_t lost;
+    size_t intact;
+    bool lacks_memory;
+};
+
+static enum atl_code count_volumes(struct compute_guest_task *guest,
+                                   const Atoll__Replication__V1__Replica *replica, const char *name,
+                                   struct survivors *ret_survivors, struct atl_error *err)
 {
     const char *text = atl_arena_strndup(guest->arena, guest->file.bytes, guest->file.size);
     const char *section = strstr(text, atl_arena_format(guest->arena, "\n[%s]", name));
     if (section == NULL)
-        return;
+        return ATL_OK;
     const char *end = strstr(section + 1, "\n[");
     size_t size = end != NULL ? (size_t)(end - section) : strlen(section);
+    const char *time = memmem(section, size, "\nsnaptime:", strlen("\nsnaptime:"));
+    const bool is_newer = time != NULL && strtoll(time + strlen("\nsnaptime:"), NULL, 10) > replica->time;
     for (const char **volid = atl_replica_volumes_in(section, size, guest->vmid, guest->arena);
          *volid != NULL; volid++) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (strstr(*volid, "-cloudinit") != NULL)
             continue;
-        if (atl_replica_find_disk(replica, *volid) != NULL ||
-            compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, *volid, &info, NULL) ==
-                ATL_E_ABSENT)
-            (*ret_lost)++;
+        const bool is_replica = atl_replica_find_disk(replica, *volid) != NULL;
+        struct atl_error error = {0};
+        const enum atl_code code = compute_replica_describe(guest, *volid, &info, &error);
+        if (is_replica && code != ATL_OK && code != ATL_E_ABSENT)
+            return atl_fail(err, code, NULL, "%s", error.text);
+        if (code == ATL_E_ABSENT && strstr(*volid, "-state-") != NULL)
+            ret_survivors->lacks_memory = true;
+        else if (code == ATL_E_ABSENT || (is_replica && (is_newer || !has_snapshot(info, name))))
+            ret_survivors->lost++;
         else
-            (*ret_intact)++;
+            ret_survivors->intact++;
     }
+    return ATL_OK;
 }
 
 /* A snapshot that still has data somewhere is only marked, so that its deletion frees that data. */
-static bool drop_snapshots(struct compute_guest_task *guest, const Atoll__Replication__V1__Replica *replica,
-                           const struct compute_snapshots *snapshots)
+static enum atl_code drop_snapshots(struct compute_guest_task *guest,
+                                    const Atoll__Replication__V1__Replica *replica,
+                                    const struct compute_snapshots *snapshots, bool *ret_changed,
+                                    struct atl_error *err)
 {
-    bool has_changed = false;
     for (size_t i = *snapshots->count; i > 1; i--) {
         struct atl_section *section = &(*snapshots->sections)[i - 1];
         const char *name = section->name;
-        size_t lost = 0;
-        size_t intact = 0;
-        if (compute_snapshots_is_snapshot(section))
-            count_volumes(guest, replica, name, &lost, &intact);
-        if (lost == 0)
+        struct survivors survivors = {0};
+        if (compute_snapshots_is_snapshot(section) &&
+            count_volumes(guest, replica, name, &survivors, err) != ATL_OK)
+            return ATL_E_UNAVAILABLE;
+        if (survivors.lost == 0 && survivors.lacks_memory) {
+            atl_task_log(guest->task, "snapshot '%s' has lost its memory, which is not replicated", name);
+            compute_snapshots_set(snapshots, section, "vmstate", NULL);
+            *ret_changed = true;
+        }
+        if (survivors.lost == 0)
             continue;
-        atl_task_log(guest->task, "snapshot '%s' is lost, because a replica has no snapshots", name);
-        if (intact > 0)
+        atl_task_log(guest->task, "snapshot '%s' is lost, because the replica lacks it", name);
+        if (survivors.intact > 0)
             compute_snapshots_set(snapshots, section, "snapstate", "delete");
         else
             compute_snapshots_remove(snapshots, name);
-        has_changed = true;
+        *ret_changed = true;
     }
-    return has_changed;
+    return ATL_OK;
+}
+
+/* Other programs also take snapshots. Most put a time into the name, which a guest's snapshot cannot have. */
+static bool is_usual_name(const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+    const size_t length = strspn(name, allowed);
+    return isalpha((unsigned char)name[0]) && name[length] == '\0' && length >= 2 && length <= 40;
+}
+
+/* The guest has deleted these since the last run. On ZFS they would block each rollback. */
+static enum atl_code delete_unlisted(struct compute_guest_task *guest,
+                                     const Atoll__Replication__V1__Replica *replica,
+                                     const struct compute_snapshots *snapshots, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
+        const Atoll__Storage__V1__VolumeInfo *info = NULL;
+        if (compute_replica_describe(guest, replica->disk[i]->volid, &info, NULL) != ATL_OK)
+            continue;
+        for (size_t k = 0; code == ATL_OK && k < info->n_snapshot_names; k++) {
+            const char *name = info->snapshot_names[k];
+            if (is_usual_name(name) && compute_snapshots_find(snapshots, name) == NULL)
+                code = compute_guest_snapshot_volume(guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, info->volid, name,
+                                                     err);
+        }
+    }
+    return code;
 }
 
 static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
@@ -184,8 +242,12 @@ static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
         return code;
     const struct compute_snapshots snapshots =
         is_ct ? compute_ct_snapshots(&doc) : compute_file_snapshots(&file);
-    if (!drop_snapshots(&writer, replica, &snapshots))
-        return ATL_OK;
+    bool has_changed = false;
+    code = drop_snapshots(&writer, replica, &snapshots, &has_changed, err);
+    if (code == ATL_OK)
+        code = delete_unlisted(&writer, replica, &snapshots, err);
+    if (code != ATL_OK || !has_changed)
+        return code;
     if (is_ct)
         compute_ct_doc_write(&doc, &text);
     else

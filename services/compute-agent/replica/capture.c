@@ -172,6 +172,15 @@ static enum atl_code end_jobs(struct capture *capture, bool completed, struct at
 
 /* --- opening --- */
 
+/* Such a capture has no jobs. */
+static bool has_only_streams(const struct compute_replica_sync *sync)
+{
+    for (size_t i = 0; i < sync->disk_count; i++)
+        if (!sync->disks[i].has_streams)
+            return false;
+    return true;
+}
+
 static enum atl_code lock_capture(struct capture *capture, struct atl_error *err)
 {
     struct compute_vm_task *worker = capture->worker;
@@ -186,6 +195,8 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code != ATL_OK)
         return code;
+    capture->has_iothread =
+        capture->has_iothread && (capture->sync == NULL || !has_only_streams(capture->sync));
     capture->running = state != COMPUTE_STOPPED && worker->driver->qmp != NULL;
     capture->phase = compute_replica_read_phase(capture->lock);
     if (!capture->running)
@@ -310,6 +321,8 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
         code = compute_qmp_open_daemon(capture->worker, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++) {
         struct compute_replica_disk *disk = &sync->disks[i];
+        if (disk->has_streams)
+            continue;
         if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
             disk->stamp = compute_replica_stamp(sync->guest, disk->path);
         if (!capture->running && disk->writer == COMPUTE_REPLICA_QEMU)
@@ -321,7 +334,8 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
     if (code == ATL_OK)
         code = compute_qmp_list_nodes(capture->worker, &nodes, err);
     for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
-        if (sync->disks[i].writer == COMPUTE_REPLICA_QEMU)
+        if (sync->disks[i].writer == COMPUTE_REPLICA_QEMU &&
+            (capture->running || !sync->disks[i].has_streams))
             code = find_node(capture, &sync->disks[i], devices, nodes, err);
     json_object_put(devices);
     json_object_put(nodes);
@@ -357,10 +371,24 @@ static enum atl_code compare_disk(struct capture *capture, struct compute_replic
     return code == ATL_OK ? compute_replica_comparison_finish(&comparison, err) : code;
 }
 
+/* The bitmap begins before the snapshot, so it has all later writes. */
+static enum atl_code track_changes(struct capture *capture, const struct compute_replica_disk *disk,
+                                   struct atl_error *err)
+{
+    if (!capture->sync->tracks_changes || disk->node == NULL)
+        return ATL_OK;
+    const char *name =
+        atl_arena_format(&capture->worker->arena, COMPUTE_REPLICA_BITMAP "%s", capture->sync->generation);
+    return compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
+                           COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = name}), err);
+}
+
 static enum atl_code stage_disk(struct capture *capture, size_t index, struct atl_error *err)
 {
     struct compute_vm_task *worker = capture->worker;
     struct compute_replica_disk *disk = &capture->sync->disks[index];
+    if (disk->has_streams)
+        return track_changes(capture, disk, err);
     compute_replica_choose_method(capture->sync, disk);
     if (disk->method == COMPUTE_REPLICA_UNCHANGED)
         return ATL_OK;
@@ -455,9 +483,12 @@ static enum atl_code copy_disks(struct capture *capture, struct atl_error *err)
     for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++)
         code = stage_disk(capture, i, err);
     if (code == ATL_OK && capture->running &&
-        (capture->has_iothread || worker->file.main->config->tpmstate0 != NULL))
+        (capture->has_iothread || worker->file.main->config->tpmstate0 != NULL ||
+         compute_replica_needs_pause(capture->sync)))
         code = pause_guest(capture, err);
     capture->sync->time = atl_clock_wall_seconds();
+    if (code == ATL_OK)
+        code = compute_replica_snapshot_disks(capture->sync, err);
     if (code == ATL_OK)
         code = start_jobs(capture, &job_count, err);
     if (code == ATL_OK)

@@ -3,6 +3,7 @@
  *
  * The first pass compares the images while the container runs, and holds no lock. The second pass has the
  * container's lock, freezes its file systems, and stages the blocks that have changed since the first.
+ * A storage with streams only takes a snapshot, in the second pass.
  */
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -92,6 +93,8 @@ static enum atl_code draft_volumes(struct capture *capture, struct atl_error *er
 {
     struct compute_replica_sync *sync = capture->sync;
     for (size_t i = 0; i < sync->disk_count; i++) {
+        if (sync->disks[i].has_streams)
+            continue;
         capture->volumes[capture->count++] =
             (struct volume){.disk = &sync->disks[i], .fd = -1, .clone_fd = -1};
         sync->disks[i].stamp = read_stamp(sync, &sync->disks[i]);
@@ -101,7 +104,7 @@ static enum atl_code draft_volumes(struct capture *capture, struct atl_error *er
     enum atl_code code = compute_ct_quiesce_images(sync->ct, is_replicated, sync, COMPUTE_CT_SYNC, err);
     unlock_container(sync);
     for (size_t i = 0; code == ATL_OK && i < capture->count; i++)
-        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED)
+        if (capture->volumes[i].disk->method != COMPUTE_REPLICA_UNCHANGED)
             code = draft_volume(sync, &capture->volumes[i], err);
     return code;
 }
@@ -141,8 +144,8 @@ static bool clone_volume(struct compute_replica_sync *sync, struct volume *volum
 static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
 {
     struct compute_replica_sync *sync = capture->sync;
-    enum atl_code code = ATL_OK;
     sync->time = atl_clock_wall_seconds();
+    enum atl_code code = compute_replica_snapshot_disks(sync, err);
     for (size_t i = 0; code == ATL_OK && i < capture->count; i++) {
         struct volume *volume = &capture->volumes[i];
         char *stamp = read_stamp(sync, volume->disk);
@@ -159,25 +162,50 @@ static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
     return code;
 }
 
+/* The file system of a folder cannot be frozen, so only its writers can. */
+static bool needs_freeze(struct compute_replica_sync *sync)
+{
+    return compute_replica_needs_pause(sync) && !compute_ct_is_frozen(&sync->ct->host, sync->ct->vmid);
+}
+
+static enum atl_code hold_writes(struct compute_replica_sync *sync, enum compute_replica_phase phase,
+                                 struct atl_error *err)
+{
+    struct compute_ct_task *ct = sync->ct;
+    enum atl_code code =
+        phase == COMPUTE_REPLICA_FROZEN ? ct->driver->freeze(&ct->host, ct->vmid, true, err) : ATL_OK;
+    if (code == ATL_OK && phase == COMPUTE_REPLICA_FROZEN && ct->driver->frozen_wait != NULL)
+        code = ct->driver->frozen_wait(&ct->host, ct->vmid, err);
+    return code == ATL_OK ? compute_ct_quiesce_images(ct, is_replicated, sync, COMPUTE_CT_HOLD, err) : code;
+}
+
+static enum atl_code release_writes(struct compute_replica_sync *sync, int lock, struct atl_error *err)
+{
+    struct compute_ct_task *ct = sync->ct;
+    enum atl_code code = compute_ct_quiesce_images(ct, is_replicated, sync, COMPUTE_CT_RELEASE, err);
+    if (code == ATL_OK && compute_replica_read_phase(lock) == COMPUTE_REPLICA_FROZEN &&
+        compute_ct_task_is_running(ct, ct->vmid))
+        code = ct->driver->freeze(&ct->host, ct->vmid, false, err);
+    return code == ATL_OK ? compute_replica_write_phase(lock, COMPUTE_REPLICA_IDLE, err) : code;
+}
+
 static enum atl_code fix_frozen(struct capture *capture, struct atl_error *err)
 {
     struct compute_replica_sync *sync = capture->sync;
     const atl_ns began = atl_clock_monotonic();
+    const enum compute_replica_phase phase =
+        needs_freeze(sync) ? COMPUTE_REPLICA_FROZEN : COMPUTE_REPLICA_PAUSED;
     enum atl_code code =
         compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
     if (code == ATL_OK)
-        code = compute_replica_write_phase(capture->lock, COMPUTE_REPLICA_PAUSED, err);
+        code = compute_replica_write_phase(capture->lock, phase, err);
     if (code != ATL_OK)
         return code;
-    code = compute_ct_quiesce_images(sync->ct, is_replicated, sync, COMPUTE_CT_HOLD, err);
+    code = hold_writes(sync, phase, err);
     compute_crash_at_step(sync->guest->task, "replica-frozen");
     if (code == ATL_OK)
         code = fix_volumes(capture, err);
-    enum atl_code thawed = compute_ct_quiesce_images(sync->ct, is_replicated, sync, COMPUTE_CT_RELEASE,
-                                                     code == ATL_OK ? err : NULL);
-    if (thawed == ATL_OK)
-        thawed =
-            compute_replica_write_phase(capture->lock, COMPUTE_REPLICA_IDLE, code == ATL_OK ? err : NULL);
+    const enum atl_code thawed = release_writes(sync, capture->lock, code == ATL_OK ? err : NULL);
     close_early(&capture->lock);
     atl_task_log(sync->guest->task, "the container's writes were held for %" PRId64 " ms",
                  (atl_clock_monotonic() - began) / ATL_MS);
@@ -214,6 +242,5 @@ enum atl_code compute_replica_clean_ct_capture(struct compute_replica_sync *sync
     enum atl_code code = compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &lock, err);
     if (code != ATL_OK || compute_replica_read_phase(lock) == COMPUTE_REPLICA_IDLE)
         return code;
-    code = compute_ct_quiesce_images(sync->ct, is_replicated, sync, COMPUTE_CT_RELEASE, err);
-    return code == ATL_OK ? compute_replica_write_phase(lock, COMPUTE_REPLICA_IDLE, err) : code;
+    return release_writes(sync, lock, err);
 }

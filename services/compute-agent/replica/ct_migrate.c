@@ -4,7 +4,7 @@
 #include "core/guest/snapshots.h"
 #include "replica/replica.h"
 
-/* A replica holds only the current state of a volume. */
+/* Without streams, a replica holds only the current state of a volume. */
 static bool has_snapshots(const struct compute_ct_doc *doc)
 {
     for (size_t i = 1; i < doc->count; i++)
@@ -23,7 +23,7 @@ enum atl_code compute_replica_plan_ct_move(struct compute_ct_move_op *move_op, s
         compute_replica_ct_disks(ct->doc.now->config, &ct->arena, &count);
     move_op->replicated = atl_arena_array(&ct->arena, const char *, count + 1);
     enum atl_code code = compute_replica_read_record(&ct->guest, &record, err);
-    if (code != ATL_OK || has_snapshots(&ct->doc))
+    if (code != ATL_OK)
         return code;
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, move_op->target);
     for (size_t i = 0; i < count; i++) {
@@ -31,7 +31,8 @@ enum atl_code compute_replica_plan_ct_move(struct compute_ct_move_op *move_op, s
         for (size_t k = 0; known != NULL && known->generation != NULL && k < move_op->count; k++) {
             struct compute_ct_move *move = &move_op->moves[k];
             if (!move->copy || strcmp(move->volid, disks[i].volid) != 0 ||
-                strcmp(move->storage, move->to_storage) != 0)
+                strcmp(move->storage, move->to_storage) != 0 ||
+                (move->stream == NULL && has_snapshots(&ct->doc)))
                 continue;
             move->copy = false;
             move_op->replicated[selected++] = move->volid;

@@ -57,9 +57,6 @@ ATL_MUST_CHECK enum atl_code compute_replica_plan_move(struct compute_move_sourc
 /* Updates the replica on the target, or removes it if the migration cannot use it. */
 ATL_MUST_CHECK enum atl_code compute_replica_prepare_move(struct compute_move_source *source,
                                                           struct atl_error *err);
-/* Sends the latest changes to the target's QEMU, and starts the mirrors of the replicated volumes. */
-ATL_MUST_CHECK enum atl_code compute_replica_start_mirrors(struct compute_move_source *source,
-                                                           struct atl_error *err);
 /* After the handover: the old volumes become the replica. */
 void compute_replica_finish_move(struct compute_move_source *source);
 

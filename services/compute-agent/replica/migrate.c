@@ -15,15 +15,7 @@ static const atl_ns poll_period = 5 * ATL_MS;
 static const atl_ns run_patience = 3 * ATL_SECOND;
 static const atl_ns adopted_within = 60 * ATL_SECOND;
 
-/* A replica holds only the current state of a disk. */
-static bool has_snapshots(const struct compute_file *file)
-{
-    for (size_t i = 1; i < file->count; i++)
-        if (compute_snapshots_is_snapshot(&file->sections[i]))
-            return true;
-    return false;
-}
-
+/* Without streams, a replica holds only the current state of a disk. */
 static void mark_volume(struct compute_move_source *source, const struct compute_replica_disk *disk,
                         const Atoll__Replication__V1__ReplicaDisk *known)
 {
@@ -31,6 +23,7 @@ static void mark_volume(struct compute_move_source *source, const struct compute
     for (size_t i = 0; known != NULL && i < input->volume_count; i++) {
         struct compute_move_volume *volume = &input->volumes[i];
         if (strcmp(volume->volid, disk->volid) != 0 || volume->shared ||
+            (volume->stream == NULL && compute_move_has_snapshots(&source->worker.file)) ||
             strcmp(atl_storage_map(input->storages, volume->storage, &source->worker.arena),
                    volume->storage) != 0)
             continue;
@@ -64,7 +57,7 @@ enum atl_code compute_replica_plan_move(struct compute_move_source *source, stru
     if (code == ATL_OK)
         code = compute_replica_read_record(&worker->guest, &record, err);
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, worker->spec->move->peer);
-    if (code == ATL_OK && !has_snapshots(&worker->file))
+    if (code == ATL_OK)
         mark_volumes(source, replica);
     for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
         if (!source->input.volumes[i].shared && !source->input.volumes[i].is_path)
@@ -98,7 +91,8 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
                                         .vm = worker,
                                         .target = worker->spec->move->peer,
                                         .limit_kib_s = compute_move_source_limit(source) / 1024,
-                                        .selected = selected};
+                                        .selected = selected,
+                                        .tracks_changes = source->input.running};
     enum atl_code code = compute_replica_sync(&sync, err);
     /* The guest is paused for the changes after the last pass, so that pass should be short. */
     for (int pass = 1;
@@ -109,6 +103,7 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
         return code;
     Atoll__Replication__V1__Replica *replica = atl_replica_find(sync.record.data, sync.target);
     mark_volumes(source, replica);
+    source->replica_time = sync.time;
     if (!source->input.running)
         return ATL_OK;
     replica->complete = false; /* QEMU writes into it; after a failure, the next run repairs it */
@@ -135,62 +130,6 @@ enum atl_code compute_replica_prepare_move(struct compute_move_source *source, s
 }
 
 /* --- a running guest --- */
-
-static enum atl_code send_changes(struct compute_move_source *source,
-                                  const struct compute_move_volume *volume, struct atl_error *err)
-{
-    struct compute_vm_task *worker = &source->worker;
-    const char *name = atl_arena_format(&worker->arena, "move-changes-%s", volume->name);
-    const char *node = NULL;
-    struct compute_qmp_job job = {0};
-    enum atl_code code = compute_qmp_find_node(worker, volume->name, &node, err);
-    if (code != ATL_OK)
-        return code;
-    compute_qmp_dismiss_job(worker, name);
-    const char *target = compute_qmp_remote_node(worker, volume->name);
-    const char *bitmap = atl_arena_format(&worker->arena, COMPUTE_REPLICA_BITMAP "%s", volume->generation);
-    code = compute_qmp_run(
-        worker, "blockdev-backup",
-        COMPUTE_JSON({"job-id", .text = name}, {"device", .text = node}, {"target", .text = target},
-                     {"auto-dismiss", .json = json_object_new_boolean(false)}, {"sync", .text = "bitmap"},
-                     {"bitmap-mode", .text = "never"}, {"bitmap", .text = bitmap}),
-        err);
-    while (code == ATL_OK && !job.concluded) {
-        if (atl_task_stopped(worker->task))
-            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-        atl_task_pause(worker->task, poll_period);
-        code = compute_qmp_read_job(worker, name, &job, err);
-    }
-    if (code == ATL_OK && job.error[0] != '\0')
-        return atl_fail(err, ATL_E_IO, volume->name, "%s: %s", volume->name, job.error);
-    compute_qmp_dismiss_job(worker, name);
-    return code;
-}
-
-/* QEMU cannot start a mirror from a bitmap, so the guest must not write between the two steps. */
-enum atl_code compute_replica_start_mirrors(struct compute_move_source *source, struct atl_error *err)
-{
-    struct compute_vm_task *worker = &source->worker;
-    const atl_ns began = atl_clock_monotonic();
-    if (!uses_replica(source))
-        return ATL_OK;
-    enum atl_code code =
-        source->was_running ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
-        const struct compute_move_volume *volume = &source->input.volumes[i];
-        if (volume->generation == NULL || volume->move != COMPUTE_MOVE_MIRROR)
-            continue;
-        code = send_changes(source, volume, err);
-        if (code == ATL_OK)
-            code = compute_move_start_mirror(source, volume, err);
-    }
-    if (code != ATL_OK || !source->was_running)
-        return code; /* the rollback resumes the guest */
-    code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
-    atl_task_log(worker->task, "the last changes to the replica held the guest for %" PRId64 " ms",
-                 (atl_clock_monotonic() - began) / ATL_MS);
-    return code;
-}
 
 void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare)
 {
@@ -237,7 +176,8 @@ static enum atl_code leave_replica(struct compute_guest_task *guest, const char 
     Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(guest->arena);
     pb_replication_replica_copy_node(replica, guest->arena, guest->node);
     pb_replication_replica_set_complete(replica, true);
-    pb_replication_replica_set_time(replica, atl_clock_wall_seconds());
+    pb_replication_replica_set_time(replica, moved->has_time ? moved->time : atl_clock_wall_seconds());
+    replica->outdated = replica->has_outdated = moved->outdated;
     enum atl_code code = wait_for_adoption(guest, target, &record, err);
     for (size_t i = 0; code == ATL_OK && i < moved->n_disk; i++) {
         Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
@@ -276,6 +216,11 @@ void compute_replica_finish_move(struct compute_move_source *source)
         pb_replication_replica_disk_copy_generation(disk, &worker->arena, volume->generation);
         pb_replication_replica_disk_set_size_bytes(disk, volume->size_bytes);
         pb_replication_replica_add_disk(&moved, &worker->arena, NULL, disk);
+        if (volume->stream != NULL &&
+            source->input.running) { /* it returns to the snapshot of the last run */
+            pb_replication_replica_set_time(&moved, source->replica_time);
+            pb_replication_replica_set_outdated(&moved, true);
+        }
     }
     if (moved.n_disk > 0)
         compute_replica_leave(&worker->guest, worker->spec->move->peer, &moved);

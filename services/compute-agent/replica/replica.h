@@ -5,6 +5,7 @@
 #ifndef COMPUTE_REPLICA_REPLICA_H
 #define COMPUTE_REPLICA_REPLICA_H
 
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/replica/plan.h"
 #include "io/block_digest.h"
 #include "pure/replica_record.h"
@@ -41,6 +42,7 @@ enum compute_replica_phase {
     COMPUTE_REPLICA_IDLE = 'i',
     COMPUTE_REPLICA_COPYING = 'c',
     COMPUTE_REPLICA_PAUSED = 'p', /* the VM is paused, or the container's file systems are frozen */
+    COMPUTE_REPLICA_FROZEN = 'f', /* the container's processes are frozen too */
 };
 enum compute_replica_phase compute_replica_read_phase(int lock);
 ATL_MUST_CHECK enum atl_code compute_replica_write_phase(int lock, enum compute_replica_phase phase,
@@ -93,6 +95,10 @@ ATL_MUST_CHECK enum atl_code compute_replica_check_no_clones(struct compute_gues
                                                              const char *node, const char *volid,
                                                              struct atl_error *err);
 void compute_replica_unstage(struct compute_guest_task *guest, char *volid);
+/* Like Volumes.Path, with the snapshots and generations of a volume that has streams. */
+ATL_MUST_CHECK enum atl_code compute_replica_describe(struct compute_guest_task *guest, const char *volid,
+                                                      const Atoll__Storage__V1__VolumeInfo **ret_info,
+                                                      struct atl_error *err);
 
 /* --- a run --- */
 
@@ -104,6 +110,7 @@ struct compute_replica_sync {
     const char *target;
     uint64_t limit_kib_s;
     const char *const *selected; /* by a migration, which has locked the guest; NULL-terminated. NULL: all */
+    bool tracks_changes; /* a live migration follows, which needs dirty bitmaps also for disks with streams */
 
     struct compute_replica_record record;
     struct compute_replica_disk *disks;
@@ -111,7 +118,7 @@ struct compute_replica_sync {
     const char *disk_list; /* see atl_replica_disk_list() */
     char generation[17];
     int64_t time;        /* of the capture */
-    uint64_t sent_bytes; /* size of the staged images */
+    uint64_t sent_bytes; /* size of the staged images and the streams */
     bool postponed;      /* the error is not a failure */
 };
 
@@ -131,6 +138,14 @@ ATL_MUST_CHECK enum atl_code compute_replica_stage(struct compute_replica_sync *
 ATL_MUST_CHECK enum atl_code compute_replica_send(struct compute_replica_sync *sync,
                                                   const struct compute_replica_disk *disk,
                                                   struct atl_error *err);
+
+/* volumes.c: takes the snapshots of the disks that have streams, and chooses their methods. */
+ATL_MUST_CHECK enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync,
+                                                            struct atl_error *err);
+/* volumes.c: removes those snapshots, except the generations that the record names now. */
+void compute_replica_prune_snapshots(struct compute_replica_sync *sync);
+/* True if a disk has streams, and its snapshot must show the same instant as other disks. */
+bool compute_replica_needs_pause(const struct compute_replica_sync *sync);
 
 /* capture.c: stages all disks as of one instant. Releases the guest's tree lock once the copy has begun. */
 ATL_MUST_CHECK enum atl_code compute_replica_capture(struct compute_replica_sync *sync,

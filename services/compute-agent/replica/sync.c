@@ -61,6 +61,14 @@ static uint64_t used_bytes_of(struct compute_guest_task *guest, const Atoll__Sto
     return used < info->size_bytes ? used : info->size_bytes;
 }
 
+/* A storage with streams does not tell when a volume was written, but a base volume never is. */
+static char *stamp_of(const struct compute_guest_task *guest, const Atoll__Storage__V1__VolumeInfo *info)
+{
+    if (info->stream == NULL)
+        return compute_replica_stamp(guest, info->path);
+    return info->is_base ? atl_arena_format(guest->arena, "%s:%" PRId64, guest->node, info->ctime) : NULL;
+}
+
 static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_error *err)
 {
     struct compute_guest_task *guest = sync->guest;
@@ -80,14 +88,17 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
             return code;
         if (info->shared || !is_selected(sync, disk.volid))
             continue;
+        disk.has_streams = info->stream != NULL;
         const char *obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
         if (obstacle != NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
-        if (info->grows_outside)
-            return atl_fail(err, ATL_E_INVALID, NULL,
-                            "%s: '%s' is on a storage that cannot replicate; move it to a dir storage, or "
-                            "set replicate=0",
-                            disk.name, disk.volid);
+        if (info->grows_outside && !disk.has_streams)
+            return atl_fail(
+                err, ATL_E_INVALID, NULL,
+                "%s: '%s' is on a storage that cannot replicate; move it to dir, ZFS or btrfs, or "
+                "set replicate=0",
+                disk.name, disk.volid);
+        disk.stamp = disk.has_streams ? stamp_of(guest, info) : NULL;
         disk.path = info->path;
         disk.format = info->format;
         disk.size_bytes = info->size_bytes;
@@ -143,8 +154,7 @@ enum atl_code compute_replica_check_readable(struct compute_vm_task *worker, con
         return code;
     const Atoll__Replication__V1__ReplicaDisk *known =
         atl_replica_find_disk(atl_replica_find(record.data, node), volid);
-    if (!compute_volume_is_base(volid) ||
-        !compute_replica_is_current(known, compute_replica_stamp(&worker->guest, info->path)))
+    if (!compute_volume_is_base(volid) || !compute_replica_is_current(known, stamp_of(&worker->guest, info)))
         return atl_fail(err, ATL_E_STATE, NULL, "that node has no current replica of '%s'", volid);
     return compute_replica_settle(&worker->guest, known,
                                   &(const struct compute_replica_settling){.node = node}, err);
@@ -182,7 +192,7 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
 static void hold_volumes(struct compute_replica_sync *sync)
 {
     for (size_t i = 0; i < sync->disk_count; i++) {
-        int fd = open(sync->disks[i].path, O_PATH | O_CLOEXEC);
+        int fd = sync->disks[i].has_streams ? 0 : open(sync->disks[i].path, O_PATH | O_CLOEXEC);
         sync->disks[i].held_fd = fd > 0 ? fd : 0;
     }
 }
@@ -194,8 +204,21 @@ static void release_volumes(struct compute_replica_sync *sync)
             (void)close(sync->disks[i].held_fd);
 }
 
-static bool is_same_volume(const struct compute_replica_disk *disk)
+static bool has_generation(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
 {
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (compute_replica_describe(sync->guest, disk->volid, &info, NULL) != ATL_OK)
+        return false;
+    for (size_t i = 0; i < info->n_generations; i++)
+        if (strcmp(info->generations[i], sync->generation) == 0)
+            return true;
+    return false;
+}
+
+static bool is_same_volume(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
+{
+    if (disk->has_streams)
+        return disk->method == COMPUTE_REPLICA_UNCHANGED || has_generation(sync, disk);
     struct stat held;
     struct stat named;
     return disk->held_fd == 0 || (fstat(disk->held_fd, &held) == 0 && stat(disk->path, &named) == 0 &&
@@ -212,7 +235,7 @@ static enum atl_code check_same_disks(struct compute_replica_sync *sync, struct 
         return code;
     for (size_t i = 0; i < sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &sync->disks[i];
-        if (!atl_volid_named(reader.file.bytes, reader.file.size, disk->volid) || !is_same_volume(disk))
+        if (!atl_volid_named(reader.file.bytes, reader.file.size, disk->volid) || !is_same_volume(sync, disk))
             return atl_fail(err, ATL_E_CONFLICT, NULL, "%s was removed or replaced during the run",
                             disk->name);
     }
@@ -277,7 +300,7 @@ static enum atl_code transfer_disks(struct compute_replica_sync *sync, struct at
             compute_crash_at_step(sync->guest->task, "replica-sent");
     }
     for (size_t i = 0; i < sync->disk_count; i++)
-        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED)
+        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED && !sync->disks[i].has_streams)
             compute_replica_unstage(sync->guest, sync->disks[i].volid);
     return code;
 }
@@ -312,5 +335,6 @@ enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl
     if (code == ATL_OK)
         code = commit_replica(sync, err);
     release_volumes(sync);
+    compute_replica_prune_snapshots(sync);
     return code;
 }

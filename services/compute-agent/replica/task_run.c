@@ -63,16 +63,17 @@ static enum atl_code remove_replica(struct compute_replica_sync *sync, bool dele
     code = compute_replica_write_record(guest, &sync->record, err);
     if (code == ATL_OK && deletes)
         code = compute_replica_drop(guest, sync->target, NULL, err);
-    if (code != ATL_OK || sync->vm == NULL)
+    if (code != ATL_OK)
         return code;
     struct atl_error error = {0};
     code = compute_replica_lock_disks(sync, &error);
-    if (code == ATL_OK)
+    compute_replica_prune_snapshots(sync);
+    if (code == ATL_OK && sync->vm != NULL)
         code = compute_replica_prune_bitmaps(sync, &error);
     if (code != ATL_OK && sync->postponed)
         return atl_fail(err, code, NULL, "%s", error.text);
     if (code != ATL_OK) /* a disk that cannot be replicated must not keep the job alive */
-        atl_task_warn(guest->task, "cannot remove the dirty bitmaps: %s", error.text);
+        atl_task_warn(guest->task, "cannot remove the dirty bitmaps or snapshots: %s", error.text);
     return ATL_OK;
 }
 

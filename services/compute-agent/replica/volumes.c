@@ -24,7 +24,7 @@ static enum atl_code call_storage(struct compute_guest_task *guest, struct atl_t
 
 /* Only a job that lacks something gives ATL_E_ABSENT, not one that a restarted agent has forgotten. */
 static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *node, char *job,
-                                  struct atl_error *err)
+                                  uint64_t *ret_bytes, struct atl_error *err)
 {
     Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
     const struct atl_task_call call = {
@@ -37,6 +37,8 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *
         enum atl_code code = call_storage(guest, call, &arena, &reply, err);
         if (code != ATL_OK)
             return code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code;
+        if (ret_bytes != NULL)
+            *ret_bytes = reply->size_bytes;
         if (strcmp(reply->state, "done") == 0)
             return ATL_OK;
         if (strcmp(reply->state, "failed") == 0)
@@ -71,7 +73,7 @@ enum atl_code compute_replica_settle(struct compute_guest_task *guest,
     request.bitmap = how->bitmap;
     pb_storage_replica_request_copy_role(&request, guest->arena, how->role);
     enum atl_code code = call_storage(guest, call, guest->arena, &reply, err);
-    return code == ATL_OK ? wait_for_job(guest, how->node, reply->job, err) : code;
+    return code == ATL_OK ? wait_for_job(guest, how->node, reply->job, NULL, err) : code;
 }
 
 enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
@@ -148,10 +150,80 @@ enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct co
     pb_storage_replica_request_set_needed_bytes(request, request->since != NULL ? disk->dirty_bytes
                                                                                 : disk->used_bytes);
     enum atl_code code = call_storage(sync->guest, call, sync->guest->arena, &reply, err);
-    if (code == ATL_OK)
-        disk->image = reply->image;
-    return code;
+    if (code != ATL_OK)
+        return code;
+    disk->image = reply->image;
+    disk->has_since = reply->has_since;
+    return ATL_OK;
 }
+
+/* --- storages with streams --- */
+
+enum atl_code compute_replica_describe(struct compute_guest_task *guest, const char *volid,
+                                       const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
+{
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Path, .input = &request.base};
+    pb_storage_path_request_set_volid(&request, volid);
+    pb_storage_path_request_set_lists_snapshots(&request, true);
+    return call_storage(guest, call, guest->arena, ret_info, err);
+}
+
+bool compute_replica_needs_pause(const struct compute_replica_sync *sync)
+{
+    for (size_t i = 0; sync->disk_count > 1 && i < sync->disk_count; i++)
+        if (sync->disks[i].has_streams)
+            return true;
+    return false;
+}
+
+enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    for (size_t i = 0; i < sync->disk_count; i++) {
+        struct compute_replica_disk *disk = &sync->disks[i];
+        if (!disk->has_streams)
+            continue;
+        disk->method = disk->known != NULL ? COMPUTE_REPLICA_DIFFERENCE : COMPUTE_REPLICA_WHOLE;
+        const enum atl_code code = compute_replica_is_current(disk->known, disk->stamp)
+                                       ? ATL_OK
+                                       : compute_replica_stage(sync, disk, err);
+        if (code != ATL_OK)
+            return code;
+        compute_replica_choose_method(sync, disk);
+    }
+    return ATL_OK;
+}
+
+static void prune_volume(struct compute_guest_task *guest, char *volid,
+                         const Atoll__Replication__V1__Record *record)
+{
+    Atoll__Storage__V1__PruneGenerationsRequest request = pb_storage_prune_generations_request();
+    const ProtobufCMessage *reply = NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_PruneGenerations, .input = &request.base, .to_the_end = true};
+    request.volid = volid;
+    for (size_t i = 0; i < record->n_replica; i++) {
+        const Atoll__Replication__V1__ReplicaDisk *known = atl_replica_find_disk(record->replica[i], volid);
+        if (known != NULL && known->generation != NULL)
+            pb_storage_prune_generations_request_add_keep(&request, guest->arena, NULL, known->generation);
+    }
+    (void)call_storage(guest, call, guest->arena, &reply, NULL); /* the next run tries again */
+}
+
+/* After a failed commit, sync->record is not what the tree has. */
+void compute_replica_prune_snapshots(struct compute_replica_sync *sync)
+{
+    struct compute_replica_record record = {0};
+    for (size_t i = 0; i < sync->disk_count; i++) {
+        if (!sync->disks[i].has_streams)
+            continue;
+        if (record.data == NULL && compute_replica_read_record(sync->guest, &record, NULL) != ATL_OK)
+            return;
+        prune_volume(sync->guest, sync->disks[i].volid, record.data);
+    }
+}
+
+/* --- transfer --- */
 
 static enum atl_code start_receiving(struct compute_replica_sync *sync,
                                      const struct compute_replica_disk *disk, uint64_t bytes,
@@ -171,6 +243,10 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
     /* Only a whole qcow2 image becomes the replica without a copy. */
     bool is_renamed = request.replica->since == NULL && strcmp(disk->format, "qcow2") == 0;
     pb_storage_receive_request_set_used_bytes(&request, is_renamed ? bytes : 2 * bytes);
+    if (disk->has_streams) {
+        pb_storage_receive_request_set_format(&request, disk->format);
+        request.used_bytes = request.replica->since == NULL ? disk->used_bytes : 0;
+    }
     return call_storage(guest, call, guest->arena, ret_reply, err);
 }
 
@@ -193,7 +269,7 @@ enum atl_code compute_replica_send(struct compute_replica_sync *sync, const stru
     pb_storage_send_request_set_bwlimit_kib_s(&request, sync->limit_kib_s);
     code = call_storage(guest, call, guest->arena, &sender, err);
     if (code == ATL_OK)
-        code = wait_for_job(guest, NULL, sender->job, err);
+        code = wait_for_job(guest, NULL, sender->job, disk->has_streams ? &bytes : NULL, err);
     if (code != ATL_OK) {
         if (sender != NULL)
             cancel_job(guest, NULL, sender->job);

@@ -65,6 +65,7 @@ ATL_MUST_CHECK enum atl_code compute_qmp_find_node(struct compute_vm_task *worke
 struct compute_qmp_job {
     bool concluded; /* the job has ended; `error` has its result */
     bool ready;
+    bool pending; /* it waits for job-finalize */
     uint64_t done, total;
     char error[192];
 };

@@ -126,10 +126,12 @@ enum atl_code compute_qmp_read_job(struct compute_vm_task *worker, const char *n
         struct json_object *job = json_object_array_get_idx(value, i);
         if (strcmp(compute_json_text(job, "device"), name) != 0)
             continue;
-        *ret_job = (struct compute_qmp_job){.ready = compute_json_flag(job, "ready"),
-                                            .concluded = is_concluded(job),
-                                            .done = compute_json_number(job, "offset"),
-                                            .total = compute_json_number(job, "len")};
+        *ret_job =
+            (struct compute_qmp_job){.ready = compute_json_flag(job, "ready"),
+                                     .concluded = is_concluded(job),
+                                     .pending = strcmp(compute_json_text(job, "status"), "pending") == 0,
+                                     .done = compute_json_number(job, "offset"),
+                                     .total = compute_json_number(job, "len")};
         (void)atl_copy(ret_job->error, sizeof ret_job->error, compute_json_text(job, "error"));
         return ATL_OK;
     }

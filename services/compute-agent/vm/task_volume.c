@@ -1,6 +1,8 @@
 /* Creates and looks up the volumes of a VM, and collects the host information for its domain. */
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <net/if.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -9,6 +11,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
@@ -232,6 +235,15 @@ void compute_vm_release_volumes(struct compute_vm_task *worker)
 
 /* --- host information for the domain --- */
 
+/* A guest may change a buffer during a direct write. btrfs then stores a wrong checksum. */
+static bool has_checksums(int fd)
+{
+    struct statfs fs;
+    int flags = 0;
+    return fstatfs(fd, &fs) == 0 && fs.f_type == BTRFS_SUPER_MAGIC &&
+           ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0;
+}
+
 static enum atl_code file_info(const char *name, struct compute_volume *volume, struct atl_error *err)
 {
     struct stat about;
@@ -239,7 +251,7 @@ static enum atl_code file_info(const char *name, struct compute_volume *volume, 
         return atl_fail(err, ATL_E_ABSENT, name, "cannot find '%s': %s", volume->path, strerror(errno));
     volume->block = S_ISBLK(about.st_mode);
     int fd = open(volume->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
-    volume->no_direct = fd < 0 && errno == EINVAL;
+    volume->no_direct = fd < 0 ? errno == EINVAL : !volume->block && has_checksums(fd);
     if (fd >= 0)
         (void)close(fd);
     return ATL_OK;

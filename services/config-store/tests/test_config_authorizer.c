@@ -247,6 +247,8 @@ static const char *const table[][2] = {
     {"* /nodes/{node}/backup-stores/*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET /storage/{storage}/keys", ""},
     {"GET /nodes/{node}/scan/*", "PVE@(Admin|DatastoreAdmin)"},
+    {"POST /storage/{storage}/unlock", ""},
+    {"POST " STORAGE "/content/{volume}", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
     {"* /storage*", "PVE@(Admin|DatastoreAdmin)"},
     {"GET " STORAGE "/file-restore/*", "PVE@(Admin|DatastoreAdmin|DatastoreUser)"},
     {"GET " STORAGE "*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},

@@ -13,7 +13,7 @@
 #include "tree/retry.h"
 #include "tree/rpc_files.h"
 
-enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 16 };
+enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 32 };
 
 /* --- reading
  * ------------------------------------------------------------------------------------------------ */

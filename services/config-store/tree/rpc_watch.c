@@ -12,7 +12,7 @@
 
 enum {
     WATCHERS_MAX = 1024,
-    PREFIXES_MAX = 16,
+    PREFIXES_MAX = 32,
     WAIT_DEFAULT_MS = 25000,
     WAIT_MAX_MS = 55000,
     BYTES_MAX = 8 << 20, /* per answer; the next answer has the rest */

@@ -251,6 +251,19 @@ enum storage_access storage_access_of(const struct storage_definition *storage)
     return storage->type != NULL ? storage->type->access : STORAGE_DIRECT;
 }
 
+bool storage_manages(const struct storage_definition *storage, const struct storage_volume *volume)
+{
+    if (storage_access_of(storage) != STORAGE_SUBVOLUMES)
+        return volume->is_plain;
+    return volume->format == STORAGE_SUBVOL ||
+           (volume->format == STORAGE_RAW && volume->content == STORAGE_IMAGES);
+}
+
+const char *storage_stream_of(const struct storage_definition *storage, const struct storage_volume *volume)
+{
+    return storage_manages(storage, volume) ? atl_storage_type_stream(storage->type_name) : NULL;
+}
+
 bool storage_is_on_node(const struct storage_definition *storage, const char *node)
 {
     if (storage->nodes == NULL)

@@ -27,9 +27,10 @@ enum storage_preallocation {
 
 /* How the agent reaches the data. */
 enum storage_access {
-    STORAGE_DIRECT,  /* by itself */
-    STORAGE_MOUNTED, /* as files, after storage-worker has mounted them */
-    STORAGE_DEVICES, /* as devices, which storage-worker manages; the names of the volumes are plain */
+    STORAGE_DIRECT,     /* by itself */
+    STORAGE_MOUNTED,    /* as files, after storage-worker has mounted them */
+    STORAGE_DEVICES,    /* as devices, which storage-worker manages; the names of the volumes are plain */
+    STORAGE_SUBVOLUMES, /* by itself, but storage-worker manages the raw volumes and the folders */
 };
 
 /* A storage type of the API, with or without a driver. */
@@ -121,6 +122,11 @@ ATL_MUST_CHECK enum atl_code storage_config_require(const struct storage_config 
 
 /* STORAGE_DIRECT for an unknown type. */
 enum storage_access storage_access_of(const struct storage_definition *storage);
+
+/* True if storage-worker manages the volume. */
+bool storage_manages(const struct storage_definition *storage, const struct storage_volume *volume);
+/* Returns the format in which the storage sends the volume with its snapshots, or NULL. */
+const char *storage_stream_of(const struct storage_definition *storage, const struct storage_volume *volume);
 
 bool storage_is_on_node(const struct storage_definition *storage, const char *node);
 bool storage_supports_content(const struct storage_definition *storage, enum storage_content content);

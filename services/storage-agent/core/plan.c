@@ -92,6 +92,22 @@ static bool name_volume(struct storage_volume *volume, char *file)
     return storage_volume_of_plain(file, volume) && is_image == (volume->format == STORAGE_QCOW2);
 }
 
+/* Returns false unless `file` names a base volume of the guest. Only a plain folder begins with "basevol". */
+static bool adapt_base_name(const struct storage_volume *volume, char file[STORAGE_FILE_MAX])
+{
+    char owner[32];
+    char adapted[STORAGE_FILE_MAX];
+    const int length = snprintf(owner, sizeof owner, "-%u-disk-", volume->vmid);
+    const char *rest = file + strcspn(file, "-");
+    if ((strncmp(file, "base-", 5) != 0 && strncmp(file, "basevol-", 8) != 0) ||
+        strncmp(rest, owner, (size_t)length) != 0)
+        return false;
+    const bool is_dataset = volume->is_plain && volume->format == STORAGE_SUBVOL;
+    return snprintf(adapted, sizeof adapted, "%s%s", is_dataset ? "basevol" : "base", rest) <
+               (int)sizeof adapted &&
+           atl_copy(file, STORAGE_FILE_MAX, adapted);
+}
+
 enum atl_code storage_plan_alloc(const struct storage_definition *storage,
                                  const struct storage_alloc_options *options, struct storage_plan *ret_plan,
                                  struct atl_error *err)
@@ -124,9 +140,7 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
                                           .vmid = options->vmid,
                                           .is_plain = storage_access_of(storage) == STORAGE_DEVICES};
     if (!plan.next_free) {
-        char base[32];
-        const int length = snprintf(base, sizeof base, "base-%u-disk-", options->vmid);
-        if (!options->takes_base || strncmp(file, base, (size_t)length) != 0)
+        if (!options->takes_base || !adapt_base_name(&plan.volume, file))
             code = check_name(file, options->vmid, format, err);
         if (code != ATL_OK)
             return code;
@@ -154,7 +168,7 @@ void storage_plan_name(struct storage_plan *plan, uint32_t disk)
 
 void storage_disks_mark_used(struct storage_disks *disks, uint32_t vmid, const char *file)
 {
-    static const char *const kinds[] = {"vm", "base", "subvol"};
+    static const char *const kinds[] = {"vm", "base", "subvol", "basevol"};
     for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
         char prefix[48];
         int length = snprintf(prefix, sizeof prefix, "%s-%u-disk-", kinds[i], vmid);
@@ -228,6 +242,9 @@ static const char *place_of_devices(const struct storage_definition *storage, st
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
     if (settings->vgname != NULL)
         return atl_arena_format(arena, "/dev/%s", settings->vgname);
+    if (strncmp(storage->type_name, "zfs", 3) == 0 && settings->pool != NULL)
+        return atl_arena_format(arena, "%s/dev/zvol/%s", settings->portal != NULL ? settings->portal : "",
+                                settings->pool);
     if (strcmp(storage->type_name, "rbd") != 0)
         return atl_arena_format(arena, "%s:", storage->id);
     return atl_arena_format(arena, "rbd:%s/%s/%s", settings->monhost != NULL ? settings->monhost : "",

@@ -24,6 +24,7 @@ struct storage_plan {
     uint64_t size_bytes;
     bool next_free;    /* take the lowest free disk number */
     bool may_be_dirty; /* the volume need not read as zeros */
+    bool is_streamed;  /* a stream creates the volume, so a slot only reserves its name */
 };
 
 /*

@@ -13,15 +13,29 @@ static bool ends_with(const char *text, const char *ending)
     return length > strlen(ending) && strcmp(text + length - strlen(ending), ending) == 0;
 }
 
-const char *storage_credential_path(const char *type, const char *id, struct atl_arena *arena)
+const char *storage_credential_path(const char *type, const char *id,
+                                    const Atoll__Storage__V1__Config *settings, struct atl_arena *arena)
 {
     if (strcmp(type, "rbd") == 0)
         return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.keyring", id);
     if (strcmp(type, "cephfs") == 0)
         return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.secret", id);
+    if (strcmp(type, "zfs") == 0 && settings != NULL && settings->portal != NULL)
+        return atl_arena_format(arena, STORAGE_ZFS_SECRETS "%s_id_rsa", settings->portal);
     if (strcmp(type, "cifs") == 0 || strcmp(type, "plugin") == 0)
         return atl_arena_format(arena, STORAGE_SECRETS "%s.pw", id);
     return NULL;
+}
+
+/* ssh refuses a key with the line ends of Windows. */
+static const char *without_returns(char *text)
+{
+    char *to = text;
+    for (const char *at = text; *at != '\0'; at++)
+        if (*at != '\r')
+            *to++ = *at;
+    *to = '\0';
+    return text;
 }
 
 const char *storage_credential_read(const char *type, const void *bytes, size_t size, struct atl_arena *arena)
@@ -30,6 +44,8 @@ const char *storage_credential_read(const char *type, const void *bytes, size_t 
     char *text = atl_text_decode(bytes, size, arena, NULL);
     if (strcmp(type, "rbd") == 0 || strcmp(type, "cephfs") == 0)
         return text;
+    if (strcmp(type, "zfs") == 0)
+        return without_returns(text);
     text[strcspn(text, "\r\n")] = '\0';
     return strncmp(text, key, sizeof key - 1) == 0 ? text + sizeof key - 1 : text;
 }

@@ -5,6 +5,7 @@
  *     priv/storage/ID.master.pem    the public master key
  *     priv/storage/keys/HEX.enc     a key that a storage had earlier; Atoll never deletes a key
  *     priv/ceph/ID.keyring          the keyring of an rbd storage; ID.secret for cephfs
+ *     priv/zfs/PORTAL_id_rsa        the ssh key of all zfs storages of that server
  */
 #ifndef STORAGE_CORE_SECRETS_H
 #define STORAGE_CORE_SECRETS_H
@@ -14,9 +15,11 @@
 
 #define STORAGE_SECRETS      "priv/storage/"
 #define STORAGE_CEPH_SECRETS "priv/ceph/"
+#define STORAGE_ZFS_SECRETS  "priv/zfs/"
 
 /* Returns the file in the tree that has the credential for storage-worker, or NULL if the type has none. */
-const char *storage_credential_path(const char *type, const char *id, struct atl_arena *arena);
+const char *storage_credential_path(const char *type, const char *id,
+                                    const Atoll__Storage__V1__Config *settings, struct atl_arena *arena);
 /* Returns the credential in such a file. A password may follow "password=". */
 const char *storage_credential_read(const char *type, const void *bytes, size_t size,
                                     struct atl_arena *arena);

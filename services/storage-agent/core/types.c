@@ -7,6 +7,7 @@
 #include "backup/format/snapshot.h"
 #include "core/prune.h"
 #include "pure/lines.h"
+#include "pure/storage_map.h"
 #include "pure/utf8.h"
 
 #define BIT(x) (1U << (x))
@@ -81,16 +82,23 @@ static const struct storage_type types[] = {
      STORAGE_RAW, KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
     {"iscsidirect", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
      KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
+    {"btrfs", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW,
+     KEYS(ANY_KEYS, "path", "prune-backups", "max-protected-backups", "mkdir", "create-base-path",
+          "create-subdirs", "format", "preallocation", "is_mountpoint", "nocow"),
+     dir_fixed, STORAGE_SUBVOLUMES},
+    {"zfspool", DISKS, DISKS, BIT(STORAGE_RAW) | BIT(STORAGE_SUBVOL), STORAGE_RAW,
+     KEYS(ANY_KEYS, "pool", "blocksize", "sparse", "mountpoint"), KEYS("pool"), STORAGE_DEVICES},
+    {"zfs", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
+     KEYS(ANY_KEYS, "pool", "blocksize", "sparse", "portal", "target", "iscsiprovider", "lio_tpg",
+          "nowritecache", "zfs-base-path", "keyring"),
+     KEYS("pool", "portal", "target", "iscsiprovider"), STORAGE_DEVICES},
     {"plugin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
      KEYS(ANY_KEYS, "program", "path", "server", "port", "pool", "username", "password", "options",
           "snapshot-as-volume-chain"),
      KEYS("program"), STORAGE_DEVICES},
     {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, pbs_keys,
      pbs_fixed, STORAGE_DIRECT},
-    /* These have no driver. */
-    {.name = "btrfs", .contents = ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), .default_contents = DISKS},
-    {.name = "zfspool", .contents = DISKS, .default_contents = DISKS},
-    {.name = "zfs", .contents = BIT(STORAGE_IMAGES), .default_contents = BIT(STORAGE_IMAGES)},
+    /* It has no driver. */
     {.name = "esxi", .contents = BIT(STORAGE_IMPORT), .default_contents = BIT(STORAGE_IMPORT)},
 };
 
@@ -158,6 +166,11 @@ const char *storage_type_obstacle(const struct storage_type *type, const Atoll__
     *ret_key = "shared";
     if (config->shared && strcmp(type->name, "lvmthin") == 0)
         return "nodes cannot share a thin pool; use the type lvm";
+    if (config->shared && atl_storage_type_stream(type->name) != NULL)
+        return "nodes cannot share this file system; use replication";
+    *ret_key = "iscsiprovider";
+    if (config->iscsiprovider != NULL && strcasecmp(config->iscsiprovider, "LIO") != 0)
+        return "only LIO is supported";
     return NULL;
 }
 

@@ -231,15 +231,21 @@ static bool parse_disk(const char *name, struct storage_volume *ret_volume)
 
 bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume)
 {
-    struct storage_volume volume = {.base = strncmp(file, "base-", 5) == 0, .is_plain = true};
-    if (!storage_file_name_ok(file) || !disk_file_ok(file) || (!volume.base && strncmp(file, "vm-", 3) != 0))
+    const bool is_folder = strncmp(file, "subvol-", 7) == 0 || strncmp(file, "basevol-", 8) == 0;
+    struct storage_volume volume = {.base = strncmp(file, "base", 4) == 0, .is_plain = true};
+    if (!storage_file_name_ok(file) || !disk_file_ok(file) ||
+        (!is_folder && strncmp(file, "base-", 5) != 0 && strncmp(file, "vm-", 3) != 0))
         return false;
     const char *owner = strchr(file, '-') + 1;
     const size_t used = parse_vmid(owner, &volume.vmid);
     if (used == 0 || owner[used] != '-' || owner[used + 1] == '\0' ||
         (storage_format_of_name(STORAGE_IMAGES, file, &volume.format) &&
-         strcmp(strrchr(file, '.'), ".qcow2") != 0))
+         (is_folder || strcmp(strrchr(file, '.'), ".qcow2") != 0)))
         return false;
+    if (is_folder) {
+        volume.format = STORAGE_SUBVOL;
+        volume.content = STORAGE_ROOTDIR;
+    }
     (void)atl_copy(volume.file, sizeof volume.file, file); /* fits: storage_file_name_ok */
     (void)atl_copy(volume.name, sizeof volume.name, file);
     *ret_volume = volume;
@@ -285,6 +291,14 @@ static bool parse_snapshot(const char *name, struct storage_volume *ret_volume)
     (void)atl_copy(volume.file, sizeof volume.file, time);
     *ret_volume = volume;
     return true;
+}
+
+bool storage_volume_names_owner(const struct storage_volume *volume)
+{
+    const char *dash = strchr(volume->file, '-');
+    uint32_t vmid = 0;
+    const size_t used = dash != NULL ? parse_vmid(dash + 1, &vmid) : 0;
+    return used > 0 && vmid == volume->vmid && dash[1 + used] == '-';
 }
 
 bool storage_volume_is_store_backup(const struct storage_volume *volume)
@@ -365,8 +379,10 @@ enum atl_code storage_volume_as_base(const struct storage_volume *volume, struct
                         "'%s' is a linked clone; move the disk first, which makes it independent",
                         volume->name);
     const char *folder = volume->is_plain ? "" : atl_arena_format(&arena, "%u/", volume->vmid);
-    const char *volid = atl_arena_format(&arena, "%s:%sbase%s%s", volume->storage, folder,
-                                         rest != NULL ? "" : "-", rest != NULL ? rest : volume->file);
+    const char *volid =
+        atl_arena_format(&arena, "%s:%s%s%s%s", volume->storage, folder,
+                         volume->is_plain && volume->format == STORAGE_SUBVOL ? "basevol" : "base",
+                         rest != NULL ? "" : "-", rest != NULL ? rest : volume->file);
     return storage_volume_parse(volid, NULL, ret_base, err);
 }
 

@@ -5,6 +5,7 @@
  *     100/vm-100-disk-0.qcow2    a disk (base-...: template disk; subvol-100-disk-0.subvol: folder)
  *     90/base-90-disk-0.qcow2/100/vm-100-disk-0.qcow2    a linked clone with its base volume
  *     vm-100-disk-0  base-90-disk-0/vm-100-disk-0    plain names: a device, and a linked clone of one
+ *     subvol-100-disk-0  basevol-90-disk-0/subvol-100-disk-0    plain names of folders
  *     iso/debian.iso  vztmpl/x.tar.zst  snippets/x.yaml  import/x.qcow2  backup/vzdump-qemu-100-...
  *     backup/vm/100/2026-01-31T11:00:00Z    a snapshot in a backup store; `ct` for a container
  * The path of an accepted id always stays inside its content folder.
@@ -105,6 +106,9 @@ bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const c
 
 /* Builds the volume for a plain name such as "vm-100-disk-0". Returns false if the name has no owner. */
 bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume);
+
+/* True if the file name has the id of the guest whose folder holds it. */
+bool storage_volume_names_owner(const struct storage_volume *volume);
 
 /* True for a backup in a backup store. Its `file` is its time. */
 bool storage_volume_is_store_backup(const struct storage_volume *volume);

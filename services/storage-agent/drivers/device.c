@@ -2,7 +2,10 @@
 #include "drivers/device.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "core/history.h"
 
 static enum atl_code device_activate(const struct storage_definition *storage, struct atl_error *err)
 {
@@ -25,12 +28,30 @@ static void read_info(const Atoll__Storage__V1__WorkerVolume *found, struct stor
                    found->path != NULL ? found->path : ""); /* or it is cut */
 }
 
+bool device_read_name(const struct storage_definition *storage, const char *name,
+                      struct storage_volume *ret_volume)
+{
+    const char *owner = name + strcspn(name, "-");
+    bool is_valid = false;
+    if (storage_access_of(storage) == STORAGE_SUBVOLUMES)
+        is_valid =
+            owner[0] == '-' &&
+            storage_volume_of_file(STORAGE_IMAGES, (uint32_t)strtoul(owner + 1, NULL, 10), name, ret_volume);
+    else
+        is_valid = storage_volume_of_plain(name, ret_volume);
+    return is_valid &&
+           (ret_volume->format != STORAGE_SUBVOL || (storage->formats & 1U << STORAGE_SUBVOL) != 0) &&
+           atl_copy(ret_volume->storage, sizeof ret_volume->storage, storage->id);
+}
+
 static bool read_volume(const struct storage_definition *storage,
                         const Atoll__Storage__V1__WorkerVolume *found, struct storage_volume *ret_volume)
 {
     char name[STORAGE_NAME_MAX];
-    if (found->name == NULL || !storage_volume_of_plain(found->name, ret_volume))
+    if (found->name == NULL || !device_read_name(storage, found->name, ret_volume))
         return false;
+    if (!ret_volume->is_plain)
+        return found->path != NULL;
     (void)snprintf(name, sizeof name, "%s/%s", found->parent != NULL ? found->parent : "", found->name);
     struct storage_volume linked;
     if (found->parent != NULL && storage_volume_parse_name(name, NULL, &linked, NULL) == ATL_OK &&
@@ -95,7 +116,7 @@ static struct storage_location device_locate(const struct storage_definition *st
     struct storage_usage usage = {0};
     (void)storage_health_peek(storage, &usage); /* an inactive storage can do nothing */
     return (struct storage_location){.path = storage_volume_path(storage, volume, arena),
-                                     .kind = "block",
+                                     .kind = volume->format == STORAGE_SUBVOL ? "folder" : "block",
                                      .snapshots = usage.has_snapshots && !volume->base ? "native" : NULL,
                                      .linkable = usage.has_clones && volume->base,
                                      .grows_outside = true,
@@ -161,6 +182,8 @@ static enum atl_code device_remove(const struct storage_definition *storage,
     const enum atl_code code =
         change_inactive(storage, volume, &(struct storage_worker_call){.verb = "remove"}, &cause);
     *ret_existed = code == ATL_OK;
+    if (code == ATL_OK)
+        device_forget_replica(storage, volume);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
@@ -176,6 +199,8 @@ static enum atl_code device_grow(const struct storage_definition *storage,
                         size_bytes);
     enum atl_code code = device_inspect(storage, volume, &info, err);
     const uint64_t old_bytes = info.size_bytes;
+    if (code == ATL_OK && volume->format == STORAGE_SUBVOL && old_bytes == 0)
+        return atl_fail(err, ATL_E_INVALID, "size", "'%s' has no size limit", volume->name);
     if (code == ATL_OK && size_bytes > old_bytes) {
         code = storage_worker_call(storage, &call, err);
         code = code == ATL_OK ? device_inspect(storage, volume, &info, err) : code;
@@ -198,8 +223,14 @@ static enum atl_code device_rename(const struct storage_definition *storage,
         return atl_fail(err, code, NULL, "%s", cause.text);
     if (strcmp(volume->file, to->file) == 0)
         return ATL_OK;
-    if (found->n_snapshots > 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; delete them first", volume->name);
+    for (size_t i = 0; i < found->n_snapshots; i++)
+        if (!storage_snapshot_is_hidden(found->snapshots[i]))
+            return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; delete them first", volume->name);
+    for (size_t i = 0; i < found->n_snapshots; i++) /* a replica does not follow the new name */
+        if (device_drop_snapshot(storage, volume->file, found->snapshots[i], err) != ATL_OK)
+            return ATL_E_IO;
+    if (device_describe(storage, to->file, &arena, &found, NULL) == ATL_E_ABSENT)
+        device_forget_replica(storage, to);
     return change_inactive(storage, volume, &(struct storage_worker_call){.verb = "rename", .to = to->file},
                            err);
 }
@@ -245,17 +276,17 @@ static enum atl_code device_find_snapshot(const struct storage_snapshot *snapsho
         code = device_describe(snapshot->storage, snapshot->volume->file, &arena, &found, err);
     if (code != ATL_OK)
         return code;
-    size_t at = 0;
-    while (at < found->n_snapshots && strcmp(found->snapshots[at], snapshot->name) != 0)
-        at++;
+    size_t at = storage_names_find(found->snapshots, found->n_snapshots, snapshot->name);
     if (at == found->n_snapshots)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", snapshot->volume->name,
                         snapshot->name);
-    if (usage.rolls_back_any || at + 1 == found->n_snapshots)
+    const char *newer = "";
+    while (!usage.rolls_back_any && ++at < found->n_snapshots)
+        if (!storage_snapshot_is_hidden(found->snapshots[at]))
+            newer =
+                atl_arena_format(&arena, "%s%s%s", newer, newer[0] != '\0' ? ", " : "", found->snapshots[at]);
+    if (newer[0] == '\0')
         return ATL_OK;
-    const char *newer = found->snapshots[++at];
-    while (++at < found->n_snapshots)
-        newer = atl_arena_format(&arena, "%s, %s", newer, found->snapshots[at]);
     return atl_fail(err, ATL_E_STATE, NULL,
                     "storage '%s' can roll back only to the newest snapshot; first delete %s",
                     snapshot->storage->id, newer);
@@ -276,6 +307,15 @@ static enum atl_code device_delete_snapshot(const struct storage_snapshot *snaps
         code = storage_worker_call(snapshot->storage, &call, &cause);
     const bool is_gone = code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_UNIMPLEMENTED;
     return is_gone ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+}
+
+enum atl_code device_drop_snapshot(const struct storage_definition *storage, const char *volume,
+                                   const char *name, struct atl_error *err)
+{
+    struct storage_worker_call call = {.verb = "delete-snapshot", .volume = volume, .snapshot = name};
+    struct atl_error cause = {0};
+    const enum atl_code code = storage_worker_call(storage, &call, &cause);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
 /* --- the rest --- */

@@ -16,6 +16,25 @@ ATL_MUST_CHECK enum atl_code device_describe(const struct storage_definition *st
                                              const Atoll__Storage__V1__WorkerVolume **ret_volume,
                                              struct atl_error *err);
 
+/* Converts the worker's name. Returns false if it is not that of a volume. */
+bool device_read_name(const struct storage_definition *storage, const char *name,
+                      struct storage_volume *ret_volume);
+/* For the worker's names. Succeeds if the snapshot or the volume is missing. */
+ATL_MUST_CHECK enum atl_code device_drop_snapshot(const struct storage_definition *storage,
+                                                  const char *volume, const char *name,
+                                                  struct atl_error *err);
+
+/* device_replica.c. A volume that was removed is no replica any more, and neither is a new one with its name.
+ */
+void device_forget_replica(const struct storage_definition *storage, const struct storage_volume *volume);
+/* Ends the transfer into a slot of a replica. Without `keeps`, an unfinished successor is removed. */
+void device_close_replica(const struct storage_definition *storage, struct storage_slot *slot, bool keeps);
+
+/* device_create.c. The sweep deletes the snapshot STORAGE_MOVE_SNAPSHOT once *ret_claim is closed. */
+ATL_MUST_CHECK enum atl_code device_begin_move(const struct storage_definition *storage,
+                                               const struct storage_volume *volume, int *ret_claim,
+                                               struct atl_error *err);
+
 /* device_create.c; driver.h describes these. */
 enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
                            const struct storage_fs_options *fs, struct storage_volume *ret_volume,

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/history.h"
 #include "drivers/device.h"
 #include "transfer/zeros.h"
 
@@ -85,6 +86,8 @@ static enum atl_code claim_and_make(const struct storage_definition *storage, co
     struct stat st;
     const bool was_left = fstat(*ret_claim, &st) == 0 && st.st_size > 0;
     const enum atl_code code = make(storage, plan, user, err);
+    if (code == ATL_OK)
+        device_forget_replica(storage, &plan->volume);
     if (code == ATL_E_EXISTS && !was_left)
         drop_claim(&plan->volume, ret_claim);
     else if (code != ATL_OK) /* the sweep removes what the failure has left */
@@ -117,9 +120,21 @@ static enum atl_code make_named(const struct storage_definition *storage, struct
 static enum atl_code create_as(const struct storage_definition *storage, const struct storage_plan *plan,
                                const char *name, struct atl_error *err)
 {
-    struct storage_worker_call call = {
-        .verb = "create", .volume = name, .size_bytes = plan->size_bytes, .vmid = plan->volume.vmid};
+    struct storage_worker_call call = {.verb = "create",
+                                       .volume = name,
+                                       .size_bytes = plan->size_bytes,
+                                       .vmid = plan->volume.vmid,
+                                       .folder = plan->volume.format == STORAGE_SUBVOL};
     return storage_worker_call(storage, &call, err);
+}
+
+static enum atl_code remove_draft(const struct storage_definition *storage, const char *name,
+                                  struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const enum atl_code code =
+        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, &cause);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
 /* Another caller may have committed this name since the listing. */
@@ -137,7 +152,8 @@ static enum atl_code make_draft(const struct storage_definition *storage, const 
         return atl_fail(err, ATL_E_INVALID, "filename", "the name is too long for storage '%s'", storage->id);
     if (!atl_write_all(slot->claim, "draft\n", 6) || fsync(slot->claim) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot record a new volume: %s", strerror(errno));
-    return create_as(storage, plan, slot->temporary, err);
+    return plan->is_streamed ? remove_draft(storage, slot->temporary, err)
+                             : create_as(storage, plan, slot->temporary, err);
 }
 
 /* The storage rounds the size up. The writer of the data knows nothing of that end. */
@@ -150,7 +166,10 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
     if (code != ATL_OK)
         return code;
     const char *path = call.reply->path != NULL ? call.reply->path : "";
-    slot->fd = open(path, O_RDWR | O_CLOEXEC);
+    const bool is_folder = slot->volume.format == STORAGE_SUBVOL;
+    slot->fd = open(path, (is_folder ? O_RDONLY | O_DIRECTORY : O_RDWR) | O_CLOEXEC);
+    if (is_folder && slot->fd >= 0)
+        return ATL_OK;
     const off_t end = slot->fd >= 0 ? lseek(slot->fd, 0, SEEK_END) : -1;
     if (end < 0 || lseek(slot->fd, 0, SEEK_SET) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
@@ -179,7 +198,7 @@ enum atl_code device_reserve(const struct storage_definition *storage, const str
     slot.volume = named.volume;
     slot.reserved = true;
     slot.is_zeroed = usage.is_zeroed;
-    code = open_draft(storage, &slot, plan->size_bytes, err);
+    code = plan->is_streamed ? ATL_OK : open_draft(storage, &slot, plan->size_bytes, err);
     if (code == ATL_OK)
         *ret_slot = slot;
     else
@@ -221,7 +240,11 @@ enum atl_code device_commit(const struct storage_definition *storage, struct sto
                             struct atl_error *err)
 {
     struct storage_worker_call call = {.verb = "rename", .volume = slot->temporary, .to = slot->volume.file};
-    if (fsync(slot->fd) != 0)
+    if (slot->is_replica) {
+        device_close_replica(storage, slot, true);
+        return ATL_OK;
+    }
+    if (slot->fd >= 0 && (slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) != 0)
         return storage_folder_copy_fail(err, slot->volume.name);
     enum atl_code code = close_draft(storage, slot, err);
     if (code == ATL_OK)
@@ -233,22 +256,41 @@ enum atl_code device_commit(const struct storage_definition *storage, struct sto
     return ATL_OK;
 }
 
-static bool remove_draft(const struct storage_definition *storage, const char *name)
-{
-    const enum atl_code code =
-        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, NULL);
-    return code == ATL_OK || code == ATL_E_ABSENT;
-}
-
 void device_discard(const struct storage_definition *storage, struct storage_slot *slot)
 {
     storage_close_fd(&slot->fd);
+    if (slot->is_replica)
+        device_close_replica(storage, slot, false);
     if (!slot->reserved)
         return;
     slot->reserved = false;
-    if (remove_draft(storage, slot->temporary))
+    if (remove_draft(storage, slot->temporary, NULL) == ATL_OK)
         drop_claim(&slot->volume, &slot->claim);
     storage_close_fd(&slot->claim);
+}
+
+enum atl_code device_begin_move(const struct storage_definition *storage, const struct storage_volume *volume,
+                                int *ret_claim, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_worker_call call = {
+        .verb = "snapshot", .volume = volume->file, .snapshot = STORAGE_MOVE_SNAPSHOT};
+    (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
+    *ret_claim = storage_lock_record(atl_arena_format(&arena, "%s@", claim_path(volume, &arena)), true);
+    if (*ret_claim < 0 || !atl_write_all(*ret_claim, "move\n", 5) || fsync(*ret_claim) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot record a transfer: %s", strerror(errno));
+    return storage_worker_call(storage, &call, err);
+}
+
+/* The name of a claim ends with @ if it stands for the snapshot of a transfer. */
+static bool remove_claimed(const struct storage_definition *storage, const char *name,
+                           struct atl_arena *arena)
+{
+    const size_t length = strcspn(name, "@");
+    if (name[length] == '@')
+        return device_drop_snapshot(storage, atl_arena_strndup(arena, name, length), STORAGE_MOVE_SNAPSHOT,
+                                    NULL) == ATL_OK;
+    return remove_draft(storage, atl_arena_format(arena, DEVICE_DRAFT "%s", name), NULL) == ATL_OK;
 }
 
 void device_sweep(const struct storage_definition *storage)
@@ -262,8 +304,7 @@ void device_sweep(const struct storage_definition *storage)
         const char *path = atl_arena_format(&arena, "%s/%s", claims_folder(&arena), entry->d_name);
         ATL_CLOSE_AT_EXIT int claim = storage_lock_record(path, false);
         if (claim >= 0 && (lseek(claim, 0, SEEK_END) == 0 ||
-                           remove_draft(storage, atl_arena_format(&arena, DEVICE_DRAFT "%s",
-                                                                  entry->d_name + strlen(prefix)))))
+                           remove_claimed(storage, entry->d_name + strlen(prefix), &arena)))
             (void)unlink(path);
     }
     if (stream != NULL)

@@ -104,7 +104,8 @@ static enum atl_code dir_unstage(const struct storage_replica *replica, struct a
 }
 
 static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t needed_bytes,
-                               struct atl_arena *arena, char **ret_image, struct atl_error *err)
+                               struct atl_arena *arena, Atoll__Storage__V1__StagedReplica *reply,
+                               struct atl_error *err)
 {
     const struct side_name name = side_name(replica->volume, "out");
     struct storage_info info = {0};
@@ -125,8 +126,8 @@ static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t n
     const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", "/proc/self/fd/3", size, NULL};
     code = storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err);
     if (code == ATL_OK)
-        *ret_image = atl_arena_format(arena, "%s" INFIX "out",
-                                      storage_volume_path(replica->storage, replica->volume, arena));
+        reply->image = atl_arena_format(arena, "%s" INFIX "out",
+                                        storage_volume_path(replica->storage, replica->volume, arena));
     return code;
 }
 
@@ -258,10 +259,11 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
     return code;
 }
 
-static bool has_expired(const char *name, uint32_t vmid)
+bool storage_kept_has_expired(const char *name, uint32_t vmid)
 {
     char prefix[32];
-    const int length = snprintf(prefix, sizeof prefix, "vm-%" PRIu32 "-kept-", vmid);
+    const int length =
+        snprintf(prefix, sizeof prefix, "%s-%" PRIu32 "-kept-", name[0] == 's' ? "subvol" : "vm", vmid);
     if (strncmp(name, prefix, (size_t)length) != 0)
         return false;
     char *end = NULL;
@@ -488,8 +490,8 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
             code = drop_volume(folder, &volume, err);
         /* Only a run names volumes to keep. Otherwise the guest may be here and use the kept volume. */
         else if (keep_count > 0 && !is_kept(names[i], keep, keep_count))
-            code = has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
-                                               : keep_memory(folder, names[i], vmid, err);
+            code = storage_kept_has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
+                                                            : keep_memory(folder, names[i], vmid, err);
     }
     if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
         (void)unlinkat(root, storage_volume_folder(storage, &any, &arena), AT_REMOVEDIR); /* if it is empty */

@@ -31,6 +31,7 @@ struct storage_usage {
     bool is_zeroed;
     bool rolls_back_any;
     bool freezes;
+    bool has_quotas;
     bool needs_lock;
     bool wipes;
     char warnings[4][160]; /* each may be empty */
@@ -60,6 +61,7 @@ struct storage_slot {
     uint64_t device_bytes; /* 0: not a device */
     bool is_zeroed;
     bool may_be_dirty; /* fill() need not zero it */
+    bool is_replica;   /* `temporary` is a replica or its successor, which the commit leaves as it is */
     int claim;         /* locks the name, while it is reserved */
 };
 
@@ -70,6 +72,7 @@ typedef bool storage_list_fn(const struct storage_volume *volume, const struct s
 struct storage_fs_options {
     const char *filesystem; /* "ext4", or NULL: none */
     uint32_t root_id;
+    int content_fd; /* >0: a folder whose files it gets */
 };
 
 /* Makes an ext4 file system. control gives cancellation, and may be NULL. */

@@ -8,6 +8,7 @@
 
 #include "core/chain.h"
 #include "core/lun.h"
+#include "drivers/btrfs.h"
 #include "drivers/device.h"
 #include "drivers/group.h"
 #include "drivers/luns.h"
@@ -30,6 +31,8 @@ const struct storage_driver *storage_driver_find(const char *type)
         return NULL;
     if (storage_type_has_luns(type))
         return storage_driver_luns();
+    if (known->access == STORAGE_SUBVOLUMES)
+        return storage_driver_btrfs();
     if (known->access != STORAGE_DIRECT)
         return known->access == STORAGE_MOUNTED ? storage_driver_mounted() : &storage_driver_device;
     return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : &storage_driver_dir;
@@ -79,10 +82,21 @@ enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *
     ATL_FREE_AT_EXIT char *option =
         atl_format("root_owner=%u:%u,nodiscard,lazy_itable_init=1,lazy_journal_init=%d", fs->root_id,
                    fs->root_id, is_zeroed);
-    const char *const argv[] = {"mkfs.ext4", "-q", "-F", "-m", "0", "-E", option, "/proc/self/fd/3", NULL};
+    const bool is_filled = fs->content_fd > 0;
+    const char *const argv[] = {"mkfs.ext4",
+                                "-q",
+                                "-F",
+                                "-m",
+                                "0",
+                                "-E",
+                                option,
+                                "/proc/self/fd/3",
+                                is_filled ? "-d/proc/self/fd/4/." : NULL,
+                                NULL};
     const struct storage_run run = {.argv = argv,
-                                    .fds = &fd,
-                                    .fd_count = 1,
+                                    .fds = (const int[]){fd, fs->content_fd},
+                                    .fd_count = is_filled ? 2 : 1,
+                                    .keeps_capabilities = is_filled,
                                     .timeout = control == NULL ? FORMAT_TIMEOUT : 0,
                                     .cancel = control != NULL ? control->cancel : NULL};
     return storage_run(&run, err);

@@ -15,13 +15,17 @@ struct storage_replica {
 };
 
 struct storage_replica_driver {
-    /* On the source. *ret_image, in the arena: an image that the caller must fill, or NULL. */
+    /* On the source. The texts of the reply live in the arena. */
     enum atl_code (*stage)(const struct storage_replica *replica, uint64_t needed_bytes,
-                           struct atl_arena *arena, char **ret_image, struct atl_error *err);
-    /* Opens the staged data. The caller closes it. */
+                           struct atl_arena *arena, Atoll__Storage__V1__StagedReplica *reply,
+                           struct atl_error *err);
+    /* Opens the staged data. The caller closes it. NULL: the storage sends streams. */
     enum atl_code (*open_staged)(const struct storage_replica *replica, int *ret_fd,
                                  enum storage_format *ret_format, struct atl_error *err);
     enum atl_code (*unstage)(const struct storage_replica *replica, struct atl_error *err);
+    /* Removes the snapshots of other generations than these. May be NULL. */
+    enum atl_code (*prune)(const struct storage_replica *replica, char *const *keep, size_t keep_count,
+                           struct atl_error *err);
 
     /*
      * On the target: opens a slot for the data. Its commit does not change the replica. Discards older data
@@ -32,7 +36,7 @@ struct storage_replica_driver {
     /* Applies the data; repeatable. Errors: ATL_E_ABSENT there is neither the generation nor its data. */
     enum atl_code (*settle)(const struct storage_replica *replica, const atomic_bool *cancel,
                             struct atl_error *err);
-    /* Opens the replica for reading. Errors: ATL_E_ABSENT it is not at the generation. */
+    /* Opens the replica for reading. May be NULL. Errors: ATL_E_ABSENT it is not at the generation. */
     enum atl_code (*open_settled)(const struct storage_replica *replica, int *ret_fd, struct atl_error *err);
     /* Like settle(), and the replica becomes an ordinary volume; repeatable. bitmap may be NULL. */
     enum atl_code (*promote)(const struct storage_replica *replica, const char *bitmap,
@@ -44,6 +48,10 @@ struct storage_replica_driver {
                           size_t keep_count, struct atl_error *err);
 };
 
-extern const struct storage_replica_driver storage_replica_driver_dir;
+/* The second is for the volumes that storage_stream_of() accepts. */
+extern const struct storage_replica_driver storage_replica_driver_dir, storage_replica_driver_streams;
+
+/* True for vm-ID-kept-TIME-REST or subvol-ID-kept-TIME-REST, if the time has passed for which it is kept. */
+bool storage_kept_has_expired(const char *name, uint32_t vmid);
 
 #endif

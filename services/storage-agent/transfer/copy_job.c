@@ -12,6 +12,7 @@
 #include "drivers/mounted.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "pure/fnv.h"
 
 enum { RUNNING_MAX = 128, ENDED_MAX = 128 };
 #define POLL_TIMEOUT    (2 * ATL_MINUTE)  /* cancel a job that is not polled for this long */
@@ -74,6 +75,19 @@ static struct storage_copy *find_copy(const struct storage_copies *copies, const
             return copy;
     }
     return NULL;
+}
+
+void storage_copies_stop_streams(struct storage_copies *copies, const struct storage_volume *volume,
+                                 const char *snapshot)
+{
+    const uint64_t hash = snapshot != NULL ? atl_fnv64_text(ATL_FNV64_INIT, snapshot) : 0;
+    for (struct storage_copy *copy = copies->first; copy != NULL; copy = copy->next) {
+        const uint64_t sent = atomic_load(&copy->sent_snapshots[0]);
+        if (sent != 0 && strcmp(copy->slot.volume.storage, volume->storage) == 0 &&
+            strcmp(copy->slot.volume.file, volume->file) == 0 &&
+            (snapshot == NULL || hash == sent || hash == atomic_load(&copy->sent_snapshots[1])))
+            cancel_copy(copy);
+    }
 }
 
 size_t storage_copies_moving(const struct storage_copies *copies)

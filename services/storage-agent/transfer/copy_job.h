@@ -35,6 +35,10 @@ struct storage_copy {
     bool runs_unpolled;                     /* needs no polling, because the caller polls the sending node */
     struct atl_stream_offer offer;          /* to another node */
     struct atl_stream_server *server;       /* from another node */
+    /* A transfer by the storage's own streams; the texts live in the arena. */
+    const char *stream_end;             /* the last snapshot; NULL: another kind of transfer */
+    const char *stream_since;           /* the target has this snapshot; may be NULL */
+    _Atomic uint64_t sent_snapshots[2]; /* hashes of the names that the current stream needs */
     uint64_t limit_bytes_s;
     int stop;             /* eventfd that interrupts waits for the other node */
     atomic_uint progress; /* 0..10000 */
@@ -57,6 +61,9 @@ ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struc
                                                 struct atl_error *err);
 /* Adds the words with which qemu-img convert writes to a device, and returns their number: at most 2. */
 size_t storage_copy_target_options(const struct storage_copy *copy, const char **words);
+/* Cancels the transfers that keep the storage from deleting this snapshot (NULL: any) of the volume. */
+void storage_copies_stop_streams(struct storage_copies *copies, const struct storage_volume *volume,
+                                 const char *snapshot);
 /* Counts the running transfers to and from other nodes. */
 size_t storage_copies_moving(const struct storage_copies *copies);
 

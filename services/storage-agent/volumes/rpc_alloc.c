@@ -1,5 +1,6 @@
 /* Alloc of volume.proto. A preallocation that takes long continues as a job. */
 #include <string.h>
+#include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "transfer/copy_job.h"
@@ -30,6 +31,15 @@ static Atoll__Storage__V1__AllocatedVolume *describe(struct storage_job *job,
     return reply;
 }
 
+/* A file server may refuse it. The container's root then cannot write to the folder itself. */
+static void give_folder(struct storage_job *job, const struct storage_volume *volume, uint32_t root_id)
+{
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    if (volume->format == STORAGE_SUBVOL && root_id != 0 &&
+        job->driver->open(job->storage, volume, &fd, NULL) == ATL_OK)
+        (void)!fchown(fd, root_id, root_id);
+}
+
 static void allocate_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
@@ -39,6 +49,8 @@ static void allocate_volume(struct storage_job *job)
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK)
         job->code = job->driver->alloc(job->storage, &op->plan, &op->fs, &volume, &job->err);
+    if (job->code == ATL_OK)
+        give_folder(job, &volume, op->fs.root_id);
     if (job->code == ATL_OK || (job->code == ATL_E_EXISTS && request->keep))
         job->code = job->driver->inspect(job->storage, &volume, &info, &job->err);
     if (job->code == ATL_OK)
@@ -102,7 +114,7 @@ static void start_job(struct storage_job *job, struct alloc_op *op)
 static bool takes_long(const struct storage_definition *storage, const struct alloc_op *op)
 {
     struct storage_usage usage = {0};
-    if (!op->plan.volume.is_plain)
+    if (!storage_manages(storage, &op->plan.volume))
         return storage_plan_step(storage, op->plan.volume.format, op->plan.size_bytes) < op->plan.size_bytes;
     return op->fs.filesystem != NULL ||
            !(op->plan.may_be_dirty || (storage_health_peek(storage, &usage) && usage.is_zeroed));

@@ -26,7 +26,7 @@ static enum atl_code inspect_volume(struct storage_job *job, const char *volid, 
         return ATL_E_STATE;
     if (job->volume.is_plain != (storage_access_of(job->storage) == STORAGE_DEVICES))
         return atl_fail(&job->err, ATL_E_ABSENT, NULL, "the name is invalid");
-    if (job->volume.is_plain) /* a device is always raw */
+    if (storage_manages(job->storage, &job->volume)) /* it has no other format */
         return job->driver->inspect(job->storage, &job->volume, &(struct storage_info){0}, &job->err);
     code = job->driver->open(job->storage, &job->volume, &fd, &job->err);
     if (code == ATL_E_ABSENT)

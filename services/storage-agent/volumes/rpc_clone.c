@@ -1,5 +1,6 @@
 /* Full copies, base volumes, linked clones and renames; see volume.proto. */
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
@@ -82,6 +83,19 @@ static enum atl_code convert_image(struct storage_copy *copy, const struct stora
     return code;
 }
 
+/* Makes an image with the files of a folder. */
+static enum atl_code pack_folder(struct storage_copy *copy, int folder,
+                                 const struct storage_folder_copy *control)
+{
+    struct stat root;
+    if (fstat(folder, &root) != 0 ||
+        (copy->slot.device_bytes == 0 && ftruncate(copy->slot.fd, (off_t)copy->size_bytes) != 0))
+        return storage_folder_copy_fail(&copy->err, copy->slot.volume.name);
+    const struct storage_fs_options fs = {.filesystem = "ext4", .root_id = root.st_uid, .content_fd = folder};
+    return storage_make_file_system(copy->slot.fd, &fs, copy->slot.device_bytes == 0 || copy->slot.is_zeroed,
+                                    control, &copy->err);
+}
+
 static enum atl_code copy_data(struct storage_copy *copy, const struct storage_source *source)
 {
     const struct clone_op *op = copy->op;
@@ -92,7 +106,8 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
                                               .limit_bytes_s = copy->limit_bytes_s,
                                               .target_is_device = copy->slot.device_bytes != 0,
                                               .target_is_zeroed = copy->slot.is_zeroed};
-    if (op->volume.is_plain)
+    const bool is_device = op->volume.is_plain && format != STORAGE_SUBVOL;
+    if (is_device)
         folder_copy.total_bytes = op->used_bytes;
     if (source->base_fd >= 0)
         folder_copy.total_bytes += storage_folder_copy_measure(source->base_fd);
@@ -102,7 +117,9 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
                                                   folder_copy.total_bytes, &copy->err);
     if (code != ATL_OK)
         return code;
-    if (op->volume.is_plain) /* its holes are read too */
+    if (format == STORAGE_SUBVOL && !is_verbatim)
+        return pack_folder(copy, source->fd, &folder_copy);
+    if (is_device) /* its holes are read too */
         folder_copy.total_bytes = copy->size_bytes;
     return is_verbatim ? storage_folder_copy(&folder_copy, source->fd, copy->slot.fd, &copy->err)
                        : convert_image(copy, source);
@@ -152,16 +169,26 @@ static void prepare_clone(struct storage_job *job)
     struct clone_op *op = copy->op;
     struct storage_info info = {0};
     struct storage_plan plan = {0};
+    struct storage_usage usage = {0};
+    const enum storage_access access = storage_access_of(copy->storage);
     job->code = op->driver->inspect(op->storage, &op->volume, &info, &job->err);
-    if (job->code == ATL_OK && op->snapshot != NULL && storage_access_of(copy->storage) == STORAGE_DEVICES)
+    if (job->code == ATL_OK && op->snapshot != NULL &&
+        (access == STORAGE_DEVICES || access == STORAGE_SUBVOLUMES))
         job->code = measure_snapshot(op, &info.size_bytes, &job->err);
     copy->size_bytes = op->options.size_bytes = info.size_bytes;
     op->used_bytes = info.used_bytes;
     if (job->code == ATL_OK)
         job->code = copy->driver->activate(copy->storage, &job->err);
+    const bool has_quota =
+        op->volume.format == STORAGE_SUBVOL && info.size_bytes > 0 && op->options.format_is_wish;
+    if (job->code == ATL_OK && has_quota)
+        job->code = copy->driver->read_usage(copy->storage, &usage, &job->err);
+    const bool is_packed = has_quota && !usage.has_quotas;
+    if (is_packed)
+        op->options.format = storage_format_to_text(STORAGE_RAW);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(copy->storage, &op->options, &plan, &job->err);
-    if (job->code == ATL_OK &&
+    if (job->code == ATL_OK && !is_packed &&
         (plan.volume.format == STORAGE_SUBVOL) != (op->volume.format == STORAGE_SUBVOL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");

@@ -9,6 +9,7 @@
 #include "drivers/replica.h"
 #include "io/block_digest.h"
 #include "io/fs.h"
+#include "pure/storage_map.h"
 #include "transfer/copy_job.h"
 
 static struct storage_replica replica_of(const struct storage_job *job,
@@ -17,13 +18,20 @@ static struct storage_replica replica_of(const struct storage_job *job,
     return (struct storage_replica){job->storage, &job->volume, params->generation, params->since};
 }
 
+static const struct storage_replica_driver *replicas_of(const struct storage_definition *storage,
+                                                        const struct storage_volume *volume)
+{
+    return storage_stream_of(storage, volume) != NULL ? &storage_replica_driver_streams
+                                                      : storage_driver_find(storage->type_name)->replicas;
+}
+
 static enum atl_code check_volume(struct storage_job *job)
 {
     const struct storage_volume *volume = &job->volume;
     const char *reason = NULL;
-    if (job->driver->replicas == NULL || job->storage->shared)
+    if (replicas_of(job->storage, &job->volume) == NULL || job->storage->shared)
         reason = "its storage is shared or does not support replication";
-    else if (volume->content != STORAGE_IMAGES || volume->format == STORAGE_SUBVOL)
+    else if (volume->content != STORAGE_IMAGES && storage_stream_of(job->storage, volume) == NULL)
         reason = "it is not a disk image";
     if (reason != NULL)
         job->code = atl_fail(&job->err, ATL_E_INVALID, "volid", "cannot replicate '%s:%s': %s",
@@ -76,7 +84,7 @@ enum atl_code storage_replica_receive(struct storage_job *job,
                                       struct storage_slot *ret_slot)
 {
     const struct storage_replica replica = replica_of(job, params);
-    return job->driver->replicas->receive(&replica, params->replace, ret_slot, &job->err);
+    return replicas_of(job->storage, &job->volume)->receive(&replica, params->replace, ret_slot, &job->err);
 }
 
 enum atl_code storage_replica_open(struct storage_job *job, const Atoll__Storage__V1__ReplicaRequest *params,
@@ -85,7 +93,7 @@ enum atl_code storage_replica_open(struct storage_job *job, const Atoll__Storage
     const struct storage_replica replica = replica_of(job, params);
     if (check_volume(job) != ATL_OK)
         return job->code;
-    return job->driver->replicas->open_staged(&replica, ret_fd, ret_format, &job->err);
+    return replicas_of(job->storage, &job->volume)->open_staged(&replica, ret_fd, ret_format, &job->err);
 }
 
 /* --- staging --- */
@@ -95,8 +103,8 @@ static void stage_replica(struct storage_job *job)
     const Atoll__Storage__V1__ReplicaRequest *params = (const void *)job->input;
     const struct storage_replica replica = replica_of(job, params);
     Atoll__Storage__V1__StagedReplica *reply = pb_storage_staged_replica_new(&job->arena);
-    job->code =
-        job->driver->replicas->stage(&replica, params->needed_bytes, &job->arena, &reply->image, &job->err);
+    job->code = replicas_of(job->storage, &job->volume)
+                    ->stage(&replica, params->needed_bytes, &job->arena, reply, &job->err);
     job->output = &reply->base;
 }
 
@@ -111,7 +119,7 @@ void storage_rpc_stage_replica(struct atl_request *request, const ProtobufCMessa
 static void unstage_replica(struct storage_job *job)
 {
     const struct storage_replica replica = {.storage = job->storage, .volume = &job->volume};
-    job->code = job->driver->replicas->unstage(&replica, &job->err);
+    job->code = replicas_of(job->storage, &job->volume)->unstage(&replica, &job->err);
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
@@ -121,6 +129,24 @@ void storage_rpc_unstage_replica(struct atl_request *request, const ProtobufCMes
         new_job(user, request, input, ((const Atoll__Storage__V1__PathRequest *)input)->volid);
     if (job != NULL)
         storage_job_submit(job, unstage_replica);
+}
+
+static void prune_generations(struct storage_job *job)
+{
+    const Atoll__Storage__V1__PruneGenerationsRequest *params = (const void *)job->input;
+    const struct storage_replica replica = {.storage = job->storage, .volume = &job->volume};
+    const struct storage_replica_driver *driver = replicas_of(job->storage, &job->volume);
+    if (driver->prune != NULL)
+        job->code = driver->prune(&replica, params->keep, params->n_keep, &job->err);
+    job->output = &pb_storage_release_reply_new(&job->arena)->base;
+}
+
+void storage_rpc_prune_generations(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct storage_job *job =
+        new_job(user, request, input, ((const Atoll__Storage__V1__PruneGenerationsRequest *)input)->volid);
+    if (job != NULL)
+        storage_job_submit(job, prune_generations);
 }
 
 /* --- ReplicaDigests --- */
@@ -133,7 +159,7 @@ static void read_digests(struct storage_job *job)
     Atoll__Storage__V1__ReadDigestsReply *reply = pb_storage_read_digests_reply_new(&job->arena);
     ATL_CLOSE_AT_EXIT int fd = -1;
     ATL_BLOCK_READER_AT_EXIT struct atl_block_reader reader;
-    job->code = job->driver->replicas->open_settled(&replica, &fd, &job->err);
+    job->code = replicas_of(job->storage, &job->volume)->open_settled(&replica, &fd, &job->err);
     atl_block_reader_init(&reader, fd, params->block_bytes);
     for (uint32_t i = 0; job->code == ATL_OK && i < params->count; i++)
         if (!atl_block_read(&reader, (uint64_t)params->first + i, &digests[i]))
@@ -150,7 +176,8 @@ static void handle_read_digests(struct atl_request *request, const ProtobufCMess
     struct storage_job *job = new_job(user, request, input, params->volid);
     if (job == NULL)
         return;
-    if (job->volume.format == STORAGE_RAW && params->block_bytes % 4096 == 0) {
+    if (job->volume.format == STORAGE_RAW && !storage_manages(job->storage, &job->volume) &&
+        params->block_bytes % 4096 == 0) {
         storage_job_submit(job, read_digests);
         return;
     }
@@ -176,7 +203,7 @@ struct settle_op { /* in the arena of the copy */
 static void settle_replica(struct storage_copy *copy)
 {
     const struct settle_op *op = copy->op;
-    const struct storage_replica_driver *driver = copy->driver->replicas;
+    const struct storage_replica_driver *driver = replicas_of(copy->storage, &copy->slot.volume);
     struct atl_error error = {0};
     enum atl_code code = copy->driver->activate(copy->storage, &error);
     if (code == ATL_OK && op->role == NULL)
@@ -227,16 +254,27 @@ void storage_rpc_settle_replica(struct atl_request *request, const ProtobufCMess
 
 /* --- DropReplicas --- */
 
+static bool holds_local_disks(const struct storage_job *job, const struct storage_definition *storage)
+{
+    return !storage->shared && !storage->disabled && storage_is_on_node(storage, job->agent->node) &&
+           (storage_supports_content(storage, STORAGE_IMAGES) ||
+            storage_supports_content(storage, STORAGE_ROOTDIR));
+}
+
 static void drop_replicas(struct storage_job *job)
 {
     const Atoll__Storage__V1__DropReplicasRequest *params = (const void *)job->input;
     for (size_t i = 0; job->code == ATL_OK && i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
-        if (driver != NULL && driver->replicas != NULL && !storage->shared && !storage->disabled &&
-            (storage_supports_content(storage, STORAGE_IMAGES) ||
-             storage_supports_content(storage, STORAGE_ROOTDIR)) &&
-            storage_is_on_node(storage, job->agent->node) && driver->activate(storage, NULL) == ATL_OK)
+        const bool has_streams = atl_storage_type_stream(storage->type_name) != NULL;
+        if (driver == NULL || (driver->replicas == NULL && !has_streams) ||
+            !holds_local_disks(job, storage) || driver->activate(storage, NULL) != ATL_OK)
+            continue;
+        if (has_streams)
+            job->code = storage_replica_driver_streams.drop(storage, params->vmid, params->keep,
+                                                            params->n_keep, &job->err);
+        if (job->code == ATL_OK && driver->replicas != NULL)
             job->code =
                 driver->replicas->drop(storage, params->vmid, params->keep, params->n_keep, &job->err);
     }

@@ -5,8 +5,8 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "storage.h"
 
-atl_handler_fn storage_rpc_stage_replica, storage_rpc_unstage_replica, storage_rpc_settle_replica,
-    storage_rpc_drop_replicas;
+atl_handler_fn storage_rpc_stage_replica, storage_rpc_unstage_replica, storage_rpc_prune_generations,
+    storage_rpc_settle_replica, storage_rpc_drop_replicas;
 
 void storage_serve_replica_digests(struct storage_agent *agent);
 

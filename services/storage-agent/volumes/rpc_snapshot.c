@@ -39,7 +39,7 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     if (job == NULL)
         return;
     /* Only the driver of a device knows that, once its storage is active. */
-    if (action != DELETE && !job->volume.is_plain &&
+    if (action != DELETE && !storage_manages(job->storage, &job->volume) &&
         job->driver->locate(job->storage, &job->volume, &job->arena).snapshots == NULL)
         (void)atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' cannot have snapshots", params->volid);
     else
@@ -48,6 +48,8 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
         storage_job_fail(job);
         return;
     }
+    if (action == ROLL_BACK || action == DELETE)
+        storage_copies_stop_streams(agent->copies, &job->volume, action == DELETE ? params->name : NULL);
     struct snapshot_op *op = atl_arena_new(&copy->arena, struct snapshot_op);
     *op = (struct snapshot_op){action, job->volume, atl_arena_strdup(&copy->arena, params->name)};
     copy->op = op;

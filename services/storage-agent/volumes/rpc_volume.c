@@ -2,7 +2,10 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "storage.h"
+#include "core/history.h"
+#include "drivers/device.h"
+#include "pure/storage_map.h"
+#include "transfer/copy_job.h"
 #include "volumes/rpc_replica.h"
 
 /* --- Path, Prepare and Release --- */
@@ -23,6 +26,7 @@ static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
     pb_storage_volume_info_set_linkable(out, location.linkable);
     pb_storage_volume_info_set_grows_outside(out, location.grows_outside);
     pb_storage_volume_info_set_freezes(out, location.freezes);
+    pb_storage_volume_info_set_stream(out, storage_stream_of(storage, volume));
     pb_storage_volume_info_set_is_base(out, volume->base);
     out->content =
         atl_arena_strdup(arena, storage_content_to_text(storage_volume_shown_as(volume, container)));
@@ -52,6 +56,23 @@ struct path_op {
     bool prepares;
 };
 
+static void list_snapshots(struct storage_job *job, Atoll__Storage__V1__VolumeInfo *info)
+{
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    job->code = device_describe(job->storage, job->volume.file, &job->arena, &found, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    info->snapshot_names = atl_arena_array(&job->arena, char *, found->n_snapshots + 1);
+    info->generations = atl_arena_array(&job->arena, char *, found->n_snapshots + 1);
+    for (size_t i = 0; i < found->n_snapshots; i++) {
+        char *generation = storage_generation_of_snapshot(found->snapshots[i], &job->arena);
+        if (generation != NULL)
+            info->generations[info->n_generations++] = generation;
+        if (!storage_snapshot_is_hidden(found->snapshots[i]))
+            info->snapshot_names[info->n_snapshot_names++] = found->snapshots[i];
+    }
+}
+
 static void inspect_volume(struct storage_job *job)
 {
     const struct path_op *op = job->extra;
@@ -73,6 +94,8 @@ static void inspect_volume(struct storage_job *job)
     info->n_layers = preparation.layer_count;
     if (preparation.path != NULL)
         pb_storage_volume_info_set_path(info, preparation.path);
+    if (params->lists_snapshots && info->stream != NULL)
+        list_snapshots(job, info);
 }
 
 static void find_volume(struct atl_request *request, const ProtobufCMessage *input, void *user, bool prepares)
@@ -163,6 +186,7 @@ static void rpc_free(struct atl_request *request, const ProtobufCMessage *input,
     } else if (params->has_guest && !owns) {
         answer_kept(job, params->guest, "does not own it");
     } else if (use == NULL) {
+        storage_copies_stop_streams(job->agent->copies, &job->volume, NULL);
         storage_job_submit(job, free_volume);
     } else if (params->has_guest) {
         answer_kept(job, use->guest->vmid, "uses it");
@@ -277,6 +301,9 @@ static void check_storage(struct storage_job *job)
         reply->has_avail_bytes = reply->has_total_bytes = code == ATL_OK;
         reply->avail_bytes = usage.avail_bytes;
         reply->total_bytes = usage.total_bytes;
+        pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
+        pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
+        pb_storage_check_reply_set_stream(reply, atl_storage_type_stream(job->storage->type_name));
     }
     job->output = &reply->base;
 }
@@ -349,6 +376,7 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"DeleteSnapshot", storage_rpc_delete_snapshot},
         {"StageReplica", storage_rpc_stage_replica},
         {"UnstageReplica", storage_rpc_unstage_replica},
+        {"PruneGenerations", storage_rpc_prune_generations},
         {"SettleReplica", storage_rpc_settle_replica},
         {"DropReplicas", storage_rpc_drop_replicas},
         {"Copy", storage_rpc_copy},

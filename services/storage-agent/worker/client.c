@@ -162,14 +162,16 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     pb_storage_worker_request_set_volume(request, call->volume);
     pb_storage_worker_request_set_snapshot(request, call->snapshot);
     pb_storage_worker_request_set_to(request, call->to);
+    pb_storage_worker_request_set_since(request, call->since);
+    request->folder = request->has_folder = call->folder;
     request->size_bytes = call->size_bytes;
     request->vmid = call->vmid;
     request->has_size_bytes = call->size_bytes != 0;
     request->has_vmid = call->vmid != 0;
     request->read_only = request->has_read_only = call->read_only;
     request->for_qemu = request->has_for_qemu = call->for_qemu;
-    code = exchange(storage_worker_encode(request, &own), lock.tool, call->progress,
-                    call->arena != NULL ? call->arena : &own, &reply, &cause);
+    code = exchange(storage_worker_encode(request, &own), call->pipe > 0 ? call->pipe : lock.tool,
+                    call->progress, call->arena != NULL ? call->arena : &own, &reply, &cause);
     call->reply = call->arena != NULL ? reply : NULL;
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "storage '%s': %s", storage->id, cause.text);
 }

@@ -27,6 +27,9 @@ struct storage_worker_call {
     const char *volume;
     const char *snapshot;
     const char *to;
+    const char *since;
+    int pipe; /* >0: for `send` and `receive`; borrowed */
+    bool folder;
     uint64_t size_bytes;
     uint32_t vmid;
     bool read_only;

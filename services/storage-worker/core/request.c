@@ -9,7 +9,7 @@
 #include "pure/worker_error.h"
 
 enum { NAME_BYTES_MAX = 200 };
-enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16 };
+enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16, PIPE = 32 };
 
 static const struct verb {
     const char *name;
@@ -32,6 +32,8 @@ static const struct verb {
     {"unprotect", VOLUME | CHANGES},
     {"protect", VOLUME | CHANGES},
     {"clone", VOLUME | TO},
+    {"send", VOLUME | SNAPSHOT | PIPE},
+    {"receive", VOLUME | SNAPSHOT | PIPE | CHANGES},
 };
 
 static const struct verb *find_verb(const char *name)
@@ -48,9 +50,15 @@ bool worker_verb_changes(const char *verb)
     return found != NULL && (found->needs & CHANGES) != 0;
 }
 
+bool worker_verb_has_pipe(const char *verb)
+{
+    const struct verb *found = find_verb(verb);
+    return found != NULL && (found->needs & PIPE) != 0;
+}
+
 bool worker_name_ok(const char *name)
 {
-    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:+-";
     const size_t length = strlen(name);
     return length > 0 && length <= NAME_BYTES_MAX && strspn(name, allowed) == length && name[0] != '.' &&
            name[0] != '-';
@@ -68,13 +76,16 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
                  {"volume", request->volume, (needs & VOLUME) != 0},
                  {"snapshot", request->snapshot, (needs & SNAPSHOT) != 0},
                  {"to", request->to, (needs & TO) != 0},
+                 {"since", request->since, false},
+                 {"lio_tpg", settings->lio_tpg, false},
+                 {"blocksize", settings->blocksize, false},
                  {"program", settings->program, false},
                  {"vgname", settings->vgname, false},
                  {"thinpool", settings->thinpool, false}};
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (names[i].value != NULL ? !worker_name_ok(names[i].value) : names[i].is_needed)
-            return atl_fail(err, ATL_E_INVALID, names[i].field, "%s: give a name of letters, digits and _.+-",
-                            names[i].field);
+            return atl_fail(err, ATL_E_INVALID, names[i].field,
+                            "%s: give a name of letters, digits and _.:+-", names[i].field);
     return ATL_OK;
 }
 
@@ -88,7 +99,8 @@ enum atl_code worker_request_read(const char *text, size_t length, struct atl_ar
     const struct verb *verb = find_verb(request->verb);
     if (request->version != ATL_WORKER_VERSION || verb == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage-worker does not know this verb or version");
-    if ((verb->needs & SIZE) != 0 && (request->size_bytes == 0 || request->size_bytes > INT64_MAX / 2))
+    if (((verb->needs & SIZE) != 0 && request->size_bytes == 0 && !request->folder) ||
+        request->size_bytes > INT64_MAX / 2)
         return atl_fail(err, ATL_E_INVALID, "size_bytes", "the request has no valid size");
     if (request->settings == NULL)
         request->settings = pb_storage_config_new(arena);

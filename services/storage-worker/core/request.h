@@ -6,7 +6,7 @@
 #include "pure/arena.h"
 #include "pure/error.h"
 
-/* True for 1 to 200 letters, digits and _.+- that do not begin with a dot or a dash. */
+/* True for 1 to 200 letters, digits and _.:+- that do not begin with a dot or a dash. */
 bool worker_name_ok(const char *name);
 
 /* The request has the fields that its verb needs, and `settings`. Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED.
@@ -17,5 +17,7 @@ ATL_MUST_CHECK enum atl_code worker_request_read(const char *text, size_t length
 
 /* True if the verb changes or activates a volume. */
 bool worker_verb_changes(const char *verb);
+/* True if the descriptor that comes with the request carries a stream. */
+bool worker_verb_has_pipe(const char *verb);
 
 #endif

@@ -74,13 +74,13 @@ void worker_expect(atl_ns time)
 
 /* --- programs --- */
 
-/* Returns the last line that is neither a warning nor a pointer to a manual, or NULL. */
-static const char *find_cause(char *text)
+/* Returns the first or last line that is neither a warning nor a pointer to a manual, or NULL. */
+static const char *find_cause(char *text, bool is_first)
 {
     const char *cause = NULL;
-    while (text != NULL) {
+    while (text != NULL && (cause == NULL || !is_first)) {
         const char *line = atl_text_trim(strsep(&text, "\n"));
-        if (line[0] != '\0' && strncmp(line, "WARNING", 7) != 0 && strncmp(line, "Refer to", 8) != 0 &&
+        if (line[0] != '\0' && strncasecmp(line, "WARNING", 7) != 0 && strncmp(line, "Refer to", 8) != 0 &&
             strncmp(line, "dmesg(1)", 8) != 0)
             cause = line;
     }
@@ -93,13 +93,16 @@ enum atl_code worker_run(struct worker_call *call, const struct worker_tool *too
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     struct atl_error error = {0};
+    const int lock = tool->input == NULL ? call->lock : 0; /* lvm closes all descriptors but its input */
     const struct atl_process_options options = {.argv = tool->argv,
                                                 .env = tool->env,
                                                 .capture = ATL_PROCESS_CAPTURE_MAX,
                                                 .timeout = tool->timeout,
-                                                .stdin_fd =
-                                                    call->lock /* lvm closes all other descriptors */};
-    worker_expect(tool->timeout);
+                                                .input = tool->input,
+                                                .input_size = tool->input != NULL ? strlen(tool->input) : 0,
+                                                .stdin_fd = tool->reads_pipe ? call->pipe : lock,
+                                                .stdout_fd = tool->writes_pipe ? call->pipe : 0};
+    worker_expect(tool->timeout != 0 ? tool->timeout : INT64_MAX / 4);
     const enum atl_code code = atl_process_run(&options, &output, &errors, &error);
     worker_expect(0);
     if (code == ATL_OK && ret_output != NULL)
@@ -109,8 +112,9 @@ enum atl_code worker_run(struct worker_call *call, const struct worker_tool *too
     if (code == ATL_E_ABSENT)
         return atl_fail(err, ATL_E_IO, NULL, "this node lacks %s; install the Debian package %s",
                         tool->argv[0], tool->package);
-    const char *cause =
-        code == ATL_E_STATE ? find_cause(errors.length > 0 ? errors.data : output.data) : NULL;
+    const char *cause = code == ATL_E_STATE ? find_cause(errors.length > 0 ? errors.data : output.data,
+                                                         tool->names_cause_first)
+                                            : NULL;
     return atl_fail(err, ATL_E_IO, NULL, "%s", cause != NULL ? cause : error.text);
 }
 

@@ -19,6 +19,7 @@ struct worker_call {
     const char *state_dir;  /* STATE/storage-worker */
     const char *credential; /* NULL: the storage has none */
     int lock; /* >0: the lock of a shared storage, which stays held while a process has this file */
+    int pipe; /* send, receive: carries the stream */
     size_t volume_capacity; /* of out->volumes */
 };
 
@@ -32,7 +33,8 @@ struct worker_verb {
 
 extern const struct worker_verb worker_nfs[], worker_cifs[], worker_glusterfs[], worker_cephfs[],
     worker_lvm[], worker_lvmthin[], worker_rbd[];
-extern const struct worker_verb worker_iscsi[], worker_iscsidirect[];
+extern const struct worker_verb worker_iscsi[], worker_iscsidirect[], worker_zfspool[], worker_zfs[],
+    worker_btrfs[];
 
 /* Passes the request to the storage's plugin, which answers it. */
 worker_verb_fn worker_call_plugin;
@@ -47,11 +49,15 @@ void worker_expect(atl_ns time);
 
 struct worker_tool {
     const char *const *argv;
-    const char *package; /* the Debian package that has the program */
-    atl_ns timeout;
+    const char *package;    /* the Debian package that has the program */
+    atl_ns timeout;         /* 0: none, for a program that ends with its pipe */
     const char *const *env; /* may be NULL */
+    const char *input;      /* may be NULL */
+    bool reads_pipe;
+    bool writes_pipe;
+    bool names_cause_first; /* advice follows its error message */
 };
-/* ret_output may be NULL. Errors: ATL_E_IO, with the program's last message. */
+/* ret_output may be NULL. Errors: ATL_E_IO, with the program's message. */
 ATL_MUST_CHECK enum atl_code worker_run(struct worker_call *call, const struct worker_tool *tool,
                                         char **ret_output, struct atl_error *err);
 /* Runs the tool, and adds what it lists to the reply. */

@@ -22,9 +22,10 @@ enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30 };
 static const struct {
     const char *type;
     const struct worker_verb *verbs;
-} drivers[] = {{"nfs", worker_nfs},       {"cifs", worker_cifs},   {"glusterfs", worker_glusterfs},
-               {"cephfs", worker_cephfs}, {"lvm", worker_lvm},     {"lvmthin", worker_lvmthin},
-               {"rbd", worker_rbd},       {"iscsi", worker_iscsi}, {"iscsidirect", worker_iscsidirect}};
+} drivers[] = {{"nfs", worker_nfs},         {"cifs", worker_cifs},   {"glusterfs", worker_glusterfs},
+               {"cephfs", worker_cephfs},   {"lvm", worker_lvm},     {"lvmthin", worker_lvmthin},
+               {"rbd", worker_rbd},         {"iscsi", worker_iscsi}, {"iscsidirect", worker_iscsidirect},
+               {"zfspool", worker_zfspool}, {"zfs", worker_zfs},     {"btrfs", worker_btrfs}};
 
 static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
 {
@@ -113,6 +114,12 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     if (code != ATL_OK)
         return code;
     call->settings = call->in->settings;
+    if (worker_verb_has_pipe(call->in->verb)) {
+        call->pipe = call->lock;
+        call->lock = 0;
+        if (call->pipe == 0)
+            return atl_fail(err, ATL_E_INVALID, NULL, "'%s' needs a pipe", call->in->verb);
+    }
     worker_verb_fn *fn = find_verb(call->in);
     if (fn == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "a storage of type '%s' does not support '%s'",

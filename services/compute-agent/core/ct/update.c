@@ -410,8 +410,11 @@ static enum atl_code remember_reverted_volumes(struct compute_ct_doc *doc, const
 static enum atl_code check_still_template(const Atoll__Lxc__V1__Config *config, struct atl_error *err)
 {
     const char *root = config->rootfs != NULL ? config->rootfs->volume : NULL;
-    if ((config->has_template_ && config->template_) || root == NULL || root[0] == '/' ||
-        (strstr(root, "/base") == NULL && strstr(root, ":base") == NULL))
+    if ((config->has_template_ && config->template_) || root == NULL || root[0] == '/')
+        return ATL_OK;
+    const char *name =
+        strrchr(root, strchr(root, '/') != NULL ? '/' : ':'); /* a linked clone also names its base */
+    if (name == NULL || strncmp(name + 1, "base", strlen("base")) != 0)
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "template",
                     "the volumes of a template are read-only; clone it instead");

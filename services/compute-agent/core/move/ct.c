@@ -82,7 +82,7 @@ const char **compute_ct_move_snapshots(const struct compute_ct_doc *doc, const s
 {
     const char **names = atl_arena_array(doc->arena, const char *, doc->count + 1);
     size_t count = 0;
-    if (strcmp(move->format, "qcow2") == 0)
+    if (strcmp(move->format, "qcow2") == 0 || move->stream != NULL)
         return names;
     for (size_t i = 1; i < doc->count; i++) {
         const Atoll__Lxc__V1__Config *config = ((Atoll__Lxc__V1__File *)doc->sections[i].message)->config;

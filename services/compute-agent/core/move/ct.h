@@ -12,6 +12,7 @@ struct compute_ct_move {
     /* reported by storage-agent */
     bool shared;
     const char *format; /* NULL: not queried */
+    const char *stream; /* it travels in this format with its snapshots; NULL: it does not */
     uint64_t size_bytes;
     uint64_t used_bytes;
     /* the plan */
@@ -39,6 +40,8 @@ struct compute_ct_move_storage {
     const char *reason;         /* why it is unusable */
     const char *const *formats; /* NULL-terminated */
     uint64_t avail_bytes;       /* 0: unknown */
+    const char *stream;         /* may be NULL */
+    bool takes_snapshots;       /* as copies */
 };
 struct compute_ct_move_target {
     const char *const *missing_bridges;

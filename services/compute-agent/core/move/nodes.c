@@ -30,6 +30,7 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
         storages[used++] = (struct compute_move_storage_config){
             .storage = entry->storage,
             .nodes = config != NULL ? config->nodes : NULL,
+            .stream = atl_storage_type_stream(entry->type),
             .shared = atl_storage_type_is_shared(entry->type) ||
                       (config != NULL && config->has_shared && config->shared),
             .disabled = config != NULL && config->has_disable && config->disable};
@@ -52,6 +53,15 @@ bool compute_move_shared(const struct compute_move_storage_config *storages, siz
 {
     const struct compute_move_storage_config *found = find_storage(storages, count, storage);
     return found != NULL && found->shared;
+}
+
+const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,
+                                const struct compute_move_volume *volume)
+{
+    const struct compute_move_storage_config *found = find_storage(storages, count, volume->storage);
+    const char *ending = strrchr(volume->volid, '.');
+    const bool is_image = ending != NULL && (strcmp(ending, ".qcow2") == 0 || strcmp(ending, ".vmdk") == 0);
+    return found != NULL && !is_image ? found->stream : NULL;
 }
 
 const char **compute_move_unavailable(const struct compute_move_volume *volumes, size_t volume_count,

@@ -6,7 +6,8 @@
 
 struct compute_move_storage_config {
     const char *storage;
-    const char *nodes; /* list, or NULL: all */
+    const char *nodes;  /* list, or NULL: all */
+    const char *stream; /* may be NULL */
     bool shared;
     bool disabled;
 };
@@ -19,6 +20,10 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
 /* True if the storage is shared. False if it is local, unknown or NULL. */
 bool compute_move_shared(const struct compute_move_storage_config *storages, size_t count,
                          const char *storage);
+
+/* Returns the stream of a volume on a node with the same storage, or NULL. */
+const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,
+                                const struct compute_move_volume *volume);
 
 /* Storages of these volumes that the node may not use, each once; NULL-terminated, in the arena. */
 const char **compute_move_unavailable(const struct compute_move_volume *volumes, size_t volume_count,

@@ -175,7 +175,8 @@ const char **compute_move_snapshots_beside(const struct compute_file *file, uint
                                            const struct compute_move_volume *volume, struct atl_arena *arena)
 {
     struct names names = {.arena = arena};
-    if (volume->is_memory || volume->format == NULL || strcmp(volume->format, "raw") != 0)
+    if (volume->is_memory || volume->by_stream || volume->format == NULL ||
+        strcmp(volume->format, "raw") != 0)
         return finish_names(&names);
     for (size_t i = 1; i < file->count; i++) {
         const struct atl_section *section = &file->sections[i];

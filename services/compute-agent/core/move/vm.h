@@ -34,6 +34,7 @@ struct compute_move_volume {
     /* reported by the source's storage-agent */
     bool shared;
     bool has_native_snapshots; /* its snapshots are not in files, so they stay on the storage */
+    const char *stream; /* in this format they can travel after all; NULL: the target does not take it */
     const char *path;
     const char *format; /* "raw", "qcow2" */
     uint64_t size_bytes;
@@ -42,6 +43,7 @@ struct compute_move_volume {
     bool read_only;         /* with `generation`: the guest does not write it */
     /* the plan */
     enum compute_move move;
+    bool by_stream; /* a stream copies it first, and a mirror sends only the later writes */
     const char *to_storage;
 };
 
@@ -75,6 +77,7 @@ struct compute_move_storage {
     const char *reason;         /* why it is unusable */
     const char *const *formats; /* NULL-terminated */
     uint64_t avail_bytes;       /* 0: unknown */
+    const char *stream;         /* may be NULL */
 };
 
 struct compute_move_node {
@@ -108,6 +111,13 @@ struct compute_move_input {
  * cannot migrate. Needs no data from the target.
  */
 void compute_move_plan(struct compute_move_input *input, struct atl_arena *arena, struct atl_errors *errors);
+
+/* Forgets the streams that the target's storages do not take, and plans again. */
+void compute_move_match_streams(struct compute_move_input *input, struct atl_arena *arena,
+                                struct atl_errors *errors);
+
+/* Does the file have a snapshot? */
+bool compute_move_has_snapshots(const struct compute_file *file);
 
 /*
  * Plans the migration and adds the obstacles that no parameter and no target can remove. Local devices,

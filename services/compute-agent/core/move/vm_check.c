@@ -10,6 +10,14 @@
 
 /* --- volume plan --- */
 
+bool compute_move_has_snapshots(const struct compute_file *file)
+{
+    for (size_t i = 1; i < file->count; i++)
+        if (compute_snapshots_is_snapshot(&file->sections[i]))
+            return true;
+    return false;
+}
+
 static void plan_local(const struct compute_move_input *input, struct compute_move_volume *volume,
                        struct atl_errors *errors)
 {
@@ -25,8 +33,8 @@ static void plan_local(const struct compute_move_input *input, struct compute_mo
                        volume->volid, volume->storage);
     else if (!input->running)
         volume->move = COMPUTE_MOVE_COPY;
-    else if (volume->is_tpm && !volume->pending)
-        volume->move = COMPUTE_MOVE_RECREATE;
+    else if (volume->is_tpm && !volume->pending) /* QEMU replaces the state in a copy */
+        volume->move = volume->stream != NULL ? COMPUTE_MOVE_COPY : COMPUTE_MOVE_RECREATE;
     else if (!input->with_local_disks && volume->generation == NULL)
         atl_errors_add(
             errors, "with-local-disks",
@@ -50,6 +58,10 @@ void compute_move_plan(struct compute_move_input *input, struct atl_arena *arena
             continue;
         volume->to_storage = atl_storage_map(input->storages, volume->storage, arena);
         plan_local(input, volume, errors);
+        /* Without snapshots a mirror alone is better, because it needs no pause. */
+        volume->by_stream = volume->stream != NULL && volume->generation == NULL &&
+                            (volume->move == COMPUTE_MOVE_COPY || (volume->move == COMPUTE_MOVE_MIRROR &&
+                                                                   compute_move_has_snapshots(input->file)));
     }
 }
 
@@ -97,6 +109,19 @@ static const struct compute_move_storage *find_storage(const struct compute_move
             strcmp(input->target_storages[i].content, content) == 0)
             return &input->target_storages[i];
     return NULL;
+}
+
+void compute_move_match_streams(struct compute_move_input *input, struct atl_arena *arena,
+                                struct atl_errors *errors)
+{
+    for (size_t i = 0; i < input->volume_count; i++) {
+        struct compute_move_volume *volume = &input->volumes[i];
+        const struct compute_move_storage *storage =
+            volume->stream != NULL ? find_storage(input, volume->to_storage, "images") : NULL;
+        if (storage == NULL || storage->stream == NULL || strcmp(storage->stream, volume->stream) != 0)
+            volume->stream = NULL;
+    }
+    compute_move_plan(input, arena, errors);
 }
 
 static bool supports_format(const struct compute_move_storage *storage, const char *format)
@@ -164,7 +189,7 @@ static bool moves_with_snapshots(const struct compute_move_input *input, const c
     for (size_t i = 0; i < input->volume_count; i++)
         if (strcmp(input->volumes[i].volid, volid) == 0)
             return !input->volumes[i].has_native_snapshots || input->volumes[i].move != COMPUTE_MOVE_COPY ||
-                   input->volumes[i].is_memory;
+                   input->volumes[i].is_memory || input->volumes[i].stream != NULL;
     return is_shared_storage(input, volid) || strstr(volid, "-cloudinit") != NULL;
 }
 
@@ -207,7 +232,8 @@ static void check_snapshots(const struct compute_move_input *input, struct atl_e
 {
     bool mirrored = false;
     for (size_t i = 0; i < input->volume_count; i++)
-        mirrored = mirrored || input->volumes[i].move == COMPUTE_MOVE_MIRROR ||
+        mirrored = mirrored ||
+                   (input->volumes[i].move == COMPUTE_MOVE_MIRROR && input->volumes[i].stream == NULL) ||
                    (input->volumes[i].move == COMPUTE_MOVE_RECREATE && input->volumes[i].is_tpm);
     for (size_t i = 1; mirrored && i < input->file->count; i++) {
         const char *name = input->file->sections[i].name;

@@ -86,13 +86,12 @@ struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Conf
 char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
                                struct atl_arena *arena)
 {
-    const char *dot = strrchr(disk->volid, '.');
     const char *reason = NULL;
     if (atl_volid_owner(disk->volid) != vmid)
         reason = "belongs to another guest; set replicate=0";
-    else if (dot != NULL && strcmp(dot, ".subvol") == 0)
-        reason =
-            "is a folder, and only images can be replicated; use a volume with a size, or set replicate=0";
+    else if (atl_volid_is_folder(disk->volid) && !disk->has_streams)
+        reason = "is a folder, which only ZFS and btrfs can replicate; use a volume with a size, or set "
+                 "replicate=0";
     return reason != NULL ? atl_arena_format(arena, "%s: '%s' %s", disk->name, disk->volid, reason) : NULL;
 }
 
@@ -112,6 +111,8 @@ static const char *reason_for_whole(const struct compute_replica_disk *disk)
 {
     if (disk->known == NULL || disk->known->generation == NULL)
         return "the target has no replica of it";
+    if (disk->has_streams)
+        return disk->has_since ? NULL : "the snapshot of the last run is gone";
     if (disk->known->size_bytes != disk->size_bytes)
         return "its size has changed";
     if (compute_volume_is_base(
@@ -139,6 +140,8 @@ enum compute_replica_method compute_replica_choose(const struct compute_replica_
         return COMPUTE_REPLICA_UNCHANGED;
     if (*ret_reason != NULL)
         return COMPUTE_REPLICA_WHOLE;
+    if (disk->has_streams)
+        return COMPUTE_REPLICA_DIFFERENCE;
     if (!disk->has_bitmap)
         return COMPUTE_REPLICA_COMPARE;
     /* A running guest may write after QEMU has counted. */

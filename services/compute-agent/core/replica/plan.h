@@ -17,7 +17,7 @@ enum compute_replica_writer {
 
 enum compute_replica_method {
     COMPUTE_REPLICA_UNCHANGED,
-    COMPUTE_REPLICA_DIFFERENCE, /* the blocks of a dirty bitmap */
+    COMPUTE_REPLICA_DIFFERENCE, /* the blocks of a dirty bitmap, or a stream between two snapshots */
     COMPUTE_REPLICA_COMPARE,    /* the blocks with other digests than in the replica */
     COMPUTE_REPLICA_WHOLE,
 };
@@ -30,6 +30,8 @@ struct compute_replica_disk {
     /* reported by the storage-agent and the file system */
     const char *path;
     const char *format;
+    bool has_streams; /* a generation is a snapshot of the storage */
+    bool has_since;   /* with streams: the volume still has the snapshot of known->generation */
     uint64_t size_bytes;
     uint64_t used_bytes;
     int held_fd; /* tells the file from a later one with its name; 0: none */

@@ -129,9 +129,10 @@ static const struct rights table[] = {
     {"ha-lrm", {""}, {"priv/"}, {".state/ha/"}},
     {"sdn-agent", {""}, {"priv/"}, {"sdn/", "firewall/", "nodes/*/host.fw", ".state/sdn/"}},
     {"storage-agent",
-     {"", "priv/storage/", "priv/ceph/"},
+     {"", "priv/storage/", "priv/ceph/", "priv/zfs/"},
      {"priv/"},
-     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", ".state/storage/", "retired/"}},
+     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/",
+      "retired/"}},
 };
 
 static bool any_matches(const char *const *patterns, const char *path)

@@ -1,0 +1,399 @@
+/*
+ * Replication by the storage's own streams. A generation is a snapshot; see core/history.h.
+ *
+ * A difference adds snapshots to the replica itself. A whole volume arrives as next-FILE, and replaces FILE
+ * when it is settled. The file STATE/storage-agent/replicas/STORAGE:FILE marks FILE as a replica. It holds
+ * the generation of the volume's content, or UNSETTLED, and its lock orders the calls of a former and a new
+ * owner.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "atoll/storage/v1/volume.msg.h"
+#include "core/history.h"
+#include "drivers/device.h"
+#include "drivers/replica.h"
+
+#define NEXT      "next-"
+#define UNSETTLED "----------------" /* as long as a generation, so that one write replaces it */
+
+struct marked {
+    struct atl_arena arena;
+    const struct storage_definition *storage;
+    const struct storage_volume *volume;
+    int fd;
+    char mark[sizeof UNSETTLED]; /* empty: the volume is not a replica */
+};
+
+static const char *marks_folder(struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s/storage-agent/replicas", storage_driver_state_dir());
+}
+
+static const char *mark_path(const struct storage_volume *volume, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s/%.50s:%s", marks_folder(arena), volume->storage, volume->file);
+}
+
+static void marked_done(struct marked *marked)
+{
+    if (marked->fd >= 0 && marked->mark[0] == '\0')
+        (void)unlink(mark_path(marked->volume, &marked->arena)); /* an empty file means the same */
+    storage_close_fd(&marked->fd);
+    atl_arena_done(&marked->arena);
+}
+#define MARKED_AT_EXIT ATL_CLEANUP(marked_done)
+
+static enum atl_code lock_mark(const struct storage_replica *replica, bool waits, struct marked *marked,
+                               struct atl_error *err)
+{
+    marked->storage = replica->storage;
+    marked->volume = replica->volume;
+    (void)mkdir(marks_folder(&marked->arena), 0700); /* the lock reports a failure */
+    marked->fd = storage_lock_record(mark_path(replica->volume, &marked->arena), waits);
+    if (marked->fd >= 0 && pread(marked->fd, marked->mark, sizeof marked->mark - 1, 0) >= 0)
+        return ATL_OK;
+    const int error = errno;
+    storage_close_fd(&marked->fd);
+    return atl_fail(err, error == EWOULDBLOCK ? ATL_E_CONFLICT : ATL_E_IO, NULL,
+                    "cannot lock the replica of '%s': %s", replica->volume->name,
+                    error == EWOULDBLOCK ? "an earlier transfer has not ended" : strerror(error));
+}
+
+static enum atl_code write_mark(struct marked *marked, const char *mark, struct atl_error *err)
+{
+    const size_t length = strlen(mark);
+    ATL_CLOSE_AT_EXIT int folder = open(marks_folder(&marked->arena), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (pwrite(marked->fd, mark, length, 0) != (ssize_t)length || ftruncate(marked->fd, (off_t)length) != 0 ||
+        fsync(marked->fd) != 0 || folder < 0 || fsync(folder) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot mark the replica of '%s': %s", marked->volume->name,
+                        strerror(errno));
+    (void)atl_copy(marked->mark, sizeof marked->mark, mark); /* a generation fits */
+    return ATL_OK;
+}
+
+void device_forget_replica(const struct storage_definition *storage, const struct storage_volume *volume)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (storage_stream_of(storage, volume) == NULL || unlink(mark_path(volume, &arena)) != 0)
+        return;
+    ATL_CLOSE_AT_EXIT int folder = open(marks_folder(&arena), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder >= 0)
+        (void)fsync(folder);
+}
+
+/* --- calls of the worker --- */
+
+static const char *next_of(struct marked *marked)
+{
+    return atl_arena_format(&marked->arena, NEXT "%s", marked->volume->file);
+}
+
+/* *ret_found is NULL if the volume is missing. */
+static enum atl_code look_up(struct marked *marked, const char *name,
+                             const Atoll__Storage__V1__WorkerVolume **ret_found, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    *ret_found = NULL;
+    const enum atl_code code = device_describe(marked->storage, name, &marked->arena, ret_found, &cause);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+}
+
+static bool has_snapshot(const Atoll__Storage__V1__WorkerVolume *found, const char *name)
+{
+    return found != NULL && name != NULL &&
+           storage_names_find(found->snapshots, found->n_snapshots, name) < found->n_snapshots;
+}
+
+static enum atl_code remove_named(const struct storage_definition *storage, const char *name,
+                                  struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const enum atl_code code =
+        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, &cause);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+}
+
+static enum atl_code rename_to(const struct storage_definition *storage, const char *name, const char *to,
+                               struct atl_error *err)
+{
+    return storage_worker_call(
+        storage, &(struct storage_worker_call){.verb = "rename", .volume = name, .to = to}, err);
+}
+
+/* A run removes the volume under this name after some days. */
+static enum atl_code keep_aside(const struct storage_definition *storage, const char *name,
+                                struct atl_error *err)
+{
+    const char *rest = strchr(strchr(name, '-') + 1, '-');
+    ATL_FREE_AT_EXIT char *kept =
+        atl_format("%.*s-kept-%jd%s", (int)(rest - name), name, (intmax_t)time(NULL), rest);
+    return rename_to(storage, name, kept, err);
+}
+
+/* --- source --- */
+
+static enum atl_code streams_stage(const struct storage_replica *replica, uint64_t needed_bytes,
+                                   struct atl_arena *arena, Atoll__Storage__V1__StagedReplica *reply,
+                                   struct atl_error *err)
+{
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_worker_call call = {.verb = "snapshot",
+                                       .volume = replica->volume->file,
+                                       .snapshot =
+                                           storage_snapshot_of_generation(replica->generation, arena)};
+    (void)needed_bytes;
+    enum atl_code code = storage_worker_call(replica->storage, &call, err);
+    if (code == ATL_OK && replica->base != NULL)
+        code = device_describe(replica->storage, replica->volume->file, arena, &found, err);
+    pb_storage_staged_replica_set_has_since(
+        reply, has_snapshot(found, storage_snapshot_of_generation(replica->base, arena)));
+    return code;
+}
+
+/* The next run needs the snapshot. */
+static enum atl_code streams_unstage(const struct storage_replica *replica, struct atl_error *err)
+{
+    (void)replica;
+    (void)err;
+    return ATL_OK;
+}
+
+static enum atl_code streams_prune(const struct storage_replica *replica, char *const *keep,
+                                   size_t keep_count, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    enum atl_code code = device_describe(replica->storage, replica->volume->file, &arena, &found, err);
+    for (size_t i = 0; code == ATL_OK && i < found->n_snapshots; i++) {
+        const char *generation = storage_generation_of_snapshot(found->snapshots[i], &arena);
+        if (generation != NULL && storage_names_find(keep, keep_count, generation) == keep_count)
+            code = device_drop_snapshot(replica->storage, replica->volume->file, found->snapshots[i], err);
+    }
+    return code;
+}
+
+/* --- target --- */
+
+static enum atl_code fail_outdated(const struct storage_volume *volume, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_ABSENT, NULL, "the replica of '%s:%s' is missing or outdated", volume->storage,
+                    volume->name);
+}
+
+static enum atl_code streams_receive(const struct storage_replica *replica, bool replace,
+                                     struct storage_slot *ret_slot, struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    const struct storage_volume *volume = replica->volume;
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_slot slot = {.volume = *volume, .fd = -1, .is_replica = true};
+    enum atl_code code = lock_mark(replica, false, &marked, err);
+    if (code == ATL_OK)
+        code = look_up(&marked, volume->file, &found, err);
+    if (code != ATL_OK)
+        return code;
+    if (found != NULL && marked.mark[0] == '\0' && (!replace || replica->base != NULL))
+        return atl_fail(err, ATL_E_EXISTS, NULL,
+                        "volume '%s:%s' exists and is not a replica; delete it there", volume->storage,
+                        volume->name);
+    if (replica->base != NULL &&
+        !has_snapshot(found, storage_snapshot_of_generation(replica->base, &marked.arena)))
+        return fail_outdated(volume, err);
+    if (!atl_copy(slot.temporary, sizeof slot.temporary,
+                  replica->base != NULL ? volume->file : next_of(&marked)))
+        return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", volume->name);
+    code = remove_named(replica->storage, next_of(&marked), err);
+    if (code == ATL_OK && replica->base != NULL)
+        code = write_mark(&marked, UNSETTLED, err);
+    if (code != ATL_OK)
+        return code;
+    slot.claim = ATL_STEAL_FD(marked.fd);
+    *ret_slot = slot;
+    return ATL_OK;
+}
+
+void device_close_replica(const struct storage_definition *storage, struct storage_slot *slot, bool keeps)
+{
+    if (!keeps && strcmp(slot->temporary, slot->volume.file) != 0)
+        (void)!remove_named(storage, slot->temporary, NULL); /* the next run tries again */
+    slot->is_replica = false;
+    storage_close_fd(&slot->claim);
+}
+
+/* An original has writes that no replica has. */
+static enum atl_code replace_volume(struct marked *marked, struct atl_error *err)
+{
+    const struct storage_volume *volume = marked->volume;
+    const Atoll__Storage__V1__WorkerVolume *old = NULL;
+    const bool keeps = marked->mark[0] == '\0' && !volume->base && strstr(volume->file, "-cloudinit") == NULL;
+    enum atl_code code = look_up(marked, volume->file, &old, err);
+    if (code == ATL_OK && old != NULL)
+        code = keeps ? keep_aside(marked->storage, volume->file, err)
+                     : remove_named(marked->storage, volume->file, err);
+    if (code == ATL_OK)
+        code = write_mark(marked, UNSETTLED, err);
+    return code == ATL_OK ? rename_to(marked->storage, next_of(marked), volume->file, err) : code;
+}
+
+/* Drops what a run has sent without committing it. */
+static enum atl_code return_to(struct marked *marked, const Atoll__Storage__V1__WorkerVolume *found,
+                               const char *snapshot, struct atl_error *err)
+{
+    struct storage_worker_call call = {
+        .verb = "rollback", .volume = marked->volume->file, .snapshot = snapshot};
+    enum atl_code code = ATL_OK;
+    for (size_t i = found->n_snapshots - 1; code == ATL_OK && strcmp(found->snapshots[i], snapshot) != 0; i--)
+        code = device_drop_snapshot(marked->storage, marked->volume->file, found->snapshots[i], err);
+    return code == ATL_OK ? storage_worker_call(marked->storage, &call, err) : code;
+}
+
+/* Finds the replica that has the snapshot, after its successor has taken its place. Errors: ATL_E_ABSENT. */
+static enum atl_code find_replica(struct marked *marked, const char *snapshot,
+                                  const Atoll__Storage__V1__WorkerVolume **ret_found, struct atl_error *err)
+{
+    const Atoll__Storage__V1__WorkerVolume *next = NULL;
+    enum atl_code code = look_up(marked, marked->volume->file, ret_found, err);
+    if (code != ATL_OK || (marked->mark[0] != '\0' && has_snapshot(*ret_found, snapshot)))
+        return code;
+    code = look_up(marked, next_of(marked), &next, err);
+    if (code == ATL_OK && has_snapshot(next, snapshot))
+        code = replace_volume(marked, err);
+    else if (code == ATL_OK && next == NULL &&
+             marked->mark[0] != '\0') /* it completes an interrupted rename */
+        (void)!rename_to(marked->storage, next_of(marked), marked->volume->file, NULL);
+    if (code == ATL_OK)
+        code = look_up(marked, marked->volume->file, ret_found, err);
+    if (code == ATL_OK && (marked->mark[0] == '\0' || !has_snapshot(*ret_found, snapshot)))
+        return fail_outdated(marked->volume, err);
+    return code;
+}
+
+/* A replica that has the mark of the generation stays as it is: a live migration may have written into it. */
+static enum atl_code settle_locked(const struct storage_replica *replica, struct marked *marked,
+                                   struct atl_error *err)
+{
+    const char *snapshot = storage_snapshot_of_generation(replica->generation, &marked->arena);
+    const char *before = storage_snapshot_of_generation(replica->base, &marked->arena);
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    enum atl_code code = find_replica(marked, snapshot, &found, err);
+    if (code != ATL_OK || strcmp(marked->mark, replica->generation) == 0)
+        return code;
+    code = return_to(marked, found, snapshot, err);
+    if (code == ATL_OK && has_snapshot(found, before))
+        code = device_drop_snapshot(marked->storage, marked->volume->file, before, err);
+    return code == ATL_OK ? write_mark(marked, replica->generation, err) : code;
+}
+
+static enum atl_code streams_settle(const struct storage_replica *replica, const atomic_bool *cancel,
+                                    struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    (void)cancel;
+    const enum atl_code code = lock_mark(replica, true, &marked, err);
+    return code == ATL_OK ? settle_locked(replica, &marked, err) : code;
+}
+
+static enum atl_code streams_promote(const struct storage_replica *replica, const char *bitmap,
+                                     struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    const Atoll__Storage__V1__WorkerVolume *next = NULL;
+    struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
+    (void)bitmap;
+    enum atl_code code = lock_mark(replica, true, &marked, err);
+    if (code == ATL_OK && marked.mark[0] == '\0')
+        code = look_up(&marked, replica->volume->file, &found, err);
+    if (code == ATL_OK && found != NULL)
+        code = look_up(&marked, next_of(&marked), &next, err);
+    if (code != ATL_OK || (found != NULL && !has_snapshot(next, storage_snapshot_of_generation(
+                                                                    replica->generation, &marked.arena))))
+        return code; /* an earlier call has promoted it */
+    code = settle_locked(replica, &marked, err);
+    if (code == ATL_OK && replica->volume->base)
+        code = storage_worker_call(replica->storage, &protect, err);
+    if (code == ATL_OK)
+        code = remove_named(replica->storage, next_of(&marked), err);
+    return code == ATL_OK ? write_mark(&marked, "", err) : code;
+}
+
+/* The volume returns to the generation, from which the new owner sends the next difference. */
+static enum atl_code streams_demote(const struct storage_replica *replica, struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    enum atl_code code = lock_mark(replica, true, &marked, err);
+    if (code == ATL_OK && marked.mark[0] != '\0')
+        return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
+    if (code == ATL_OK)
+        code = write_mark(&marked, UNSETTLED, err);
+    return code == ATL_OK ? settle_locked(replica, &marked, err) : code;
+}
+
+/* --- removal --- */
+
+static bool is_listed(const struct storage_volume *volume, char *const *keep, size_t keep_count)
+{
+    for (size_t i = 0; i < keep_count; i++) {
+        struct storage_volume kept; /* the id of a linked clone also names its base */
+        if (storage_volume_parse(keep[i], NULL, &kept, NULL) == ATL_OK &&
+            strcmp(kept.storage, volume->storage) == 0 && strcmp(kept.file, volume->file) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* With `expires`, it also removes old kept volumes, and keeps the memory that a failover has left without a
+ * user. */
+static enum atl_code drop_volume(const struct storage_replica *replica, bool expires, struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    const char *file = replica->volume->file;
+    enum atl_code code = lock_mark(replica, true, &marked, err);
+    if (code == ATL_OK)
+        code = remove_named(replica->storage, next_of(&marked), err);
+    if (code != ATL_OK)
+        return code;
+    if (marked.mark[0] != '\0' || (expires && storage_kept_has_expired(file, replica->volume->vmid))) {
+        code = remove_named(replica->storage, file, err);
+        return code == ATL_OK ? write_mark(&marked, "", err) : code;
+    }
+    const char *memory = atl_arena_format(&marked.arena, "vm-%" PRIu32 "-state-", replica->volume->vmid);
+    return expires && strncmp(file, memory, strlen(memory)) == 0 ? keep_aside(replica->storage, file, err)
+                                                                 : ATL_OK;
+}
+
+/* Only a run names volumes to keep. Otherwise the guest may be here and use a kept volume. */
+static enum atl_code streams_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
+                                  size_t keep_count, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
+    enum atl_code code = storage_worker_call(storage, &call, err);
+    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+        const char *name = call.reply->volumes[i]->name;
+        struct storage_volume volume;
+        name += strncmp(name, NEXT, strlen(NEXT)) == 0 ? strlen(NEXT) : 0;
+        if (device_read_name(storage, name, &volume) && volume.vmid == vmid &&
+            storage_manages(storage, &volume) && !is_listed(&volume, keep, keep_count))
+            code = drop_volume(&(const struct storage_replica){.storage = storage, .volume = &volume},
+                               keep_count > 0, err);
+    }
+    return code;
+}
+
+const struct storage_replica_driver storage_replica_driver_streams = {
+    .stage = streams_stage,
+    .unstage = streams_unstage,
+    .prune = streams_prune,
+    .receive = streams_receive,
+    .settle = streams_settle,
+    .promote = streams_promote,
+    .demote = streams_demote,
+    .drop = streams_drop,
+};

@@ -1,0 +1,190 @@
+/* Transfers a volume and its snapshots in the storage's own format; see wire.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "core/history.h"
+#include "drivers/device.h"
+#include "io/thread.h"
+#include "pure/fnv.h"
+#include "transfer/wire.h"
+
+/* A request to storage-worker, which runs while the caller uses the other end of its pipe. */
+struct pump {
+    const struct storage_definition *storage;
+    struct storage_worker_call call;
+    pthread_t thread;
+    int fd;
+    struct atl_error err;
+};
+
+static void *run_pump(void *user)
+{
+    struct pump *pump = user;
+    pump->err.code = storage_worker_call(pump->storage, &pump->call, &pump->err);
+    (void)close(pump->call.pipe);
+    return NULL;
+}
+
+static enum atl_code start_pump(struct pump *pump, bool sends, struct atl_error *err)
+{
+    int fds[2];
+    if (pipe2(fds, O_CLOEXEC) != 0)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));
+    (void)fcntl(fds[0], F_SETPIPE_SZ, STORAGE_VOLUME_CHUNK_DATA_MAX); /* a smaller one is only slower */
+    pump->call.verb = sends ? "send" : "receive";
+    pump->call.pipe = fds[sends];
+    pump->fd = fds[!sends];
+    const int error = atl_thread_start(&pump->thread, run_pump, pump);
+    if (error == 0)
+        return ATL_OK;
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+    return atl_fail(err, ATL_E_LIMIT, NULL, "cannot start a thread: %s", strerror(error));
+}
+
+/* `code` is the result of the caller's work. The worker's error counts if it may be the cause. */
+static enum atl_code end_pump(struct pump *pump, enum atl_code code, bool is_cause, struct atl_error *err)
+{
+    (void)close(pump->fd);
+    (void)pthread_join(pump->thread, NULL);
+    if (pump->err.code == ATL_OK || (code != ATL_OK && !is_cause))
+        return code;
+    return atl_fail(err, ATL_E_IO, NULL, "%s", pump->err.text);
+}
+
+static struct pump pump_for(const struct storage_copy *copy, const char *volume,
+                            const struct storage_history *history, size_t index)
+{
+    return (struct pump){.storage = copy->storage,
+                         .call = {.volume = volume,
+                                  .snapshot = history->names[index],
+                                  .since = index > 0 ? history->names[index - 1] : NULL}};
+}
+
+/* --- sending --- */
+
+static enum atl_code send_history(struct storage_wire *wire, const char *text, struct atl_error *err)
+{
+    uint64_t length = 0;
+    ATL_CLOSE_AT_EXIT int fd = memfd_create("history", MFD_CLOEXEC);
+    if (fd < 0 || pwrite(fd, text, strlen(text), 0) != (ssize_t)strlen(text))
+        return atl_fail(err, ATL_E_IO, NULL, "cannot list the snapshots: %s", strerror(errno));
+    const enum atl_code code = storage_wire_send_pipe(wire, fd, &length, err);
+    return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
+}
+
+static enum atl_code send_snapshot(struct storage_wire *wire, struct pump *pump, struct atl_error *err)
+{
+    const char *since = pump->call.since;
+    uint64_t length = 0;
+    atomic_store(&wire->copy->sent_snapshots[0], atl_fnv64_text(ATL_FNV64_INIT, pump->call.snapshot));
+    atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since != NULL ? since : ""));
+    enum atl_code code = start_pump(pump, true, err);
+    if (code != ATL_OK)
+        return code;
+    code = end_pump(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
+    atomic_store(&wire->copy->sent_snapshots[0], 0);
+    return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
+}
+
+static enum atl_code send_snapshots(struct storage_wire *wire, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_copy *copy = wire->copy;
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_history history = {0};
+    enum atl_code code = device_describe(copy->storage, copy->slot.volume.file, &arena, &found, err);
+    if (code == ATL_OK)
+        code = storage_history_plan(found->snapshots, found->n_snapshots, copy->stream_since,
+                                    copy->stream_end, &arena, &history, err);
+    if (code != ATL_OK)
+        return code;
+    wire->expected_bytes = found->used_bytes;
+    code = send_history(wire, storage_history_write(&history, &arena), err);
+    for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
+        struct pump pump = pump_for(copy, copy->slot.volume.file, &history, i);
+        code = send_snapshot(wire, &pump, err);
+    }
+    copy->size_bytes = wire->sent;
+    return code;
+}
+
+enum atl_code storage_wire_send_streams(struct storage_wire *wire, struct atl_error *err)
+{
+    const struct storage_copy *copy = wire->copy;
+    ATL_CLOSE_AT_EXIT int claim = -1;
+    if (strcmp(copy->stream_end, STORAGE_MOVE_SNAPSHOT) != 0)
+        return send_snapshots(wire, err);
+    enum atl_code code = device_begin_move(copy->storage, &copy->slot.volume, &claim, err);
+    if (code == ATL_OK)
+        code = send_snapshots(wire, err);
+    if (claim >= 0 &&
+        device_drop_snapshot(copy->storage, copy->slot.volume.file, STORAGE_MOVE_SNAPSHOT, NULL) == ATL_OK)
+        (void)!ftruncate(claim, 0); /* the sweep has nothing to do */
+    return code;
+}
+
+/* --- receiving --- */
+
+static enum atl_code receive_history(struct storage_wire *wire, struct atl_arena *arena,
+                                     struct storage_history *ret_history, struct atl_error *err)
+{
+    uint64_t length = 0;
+    ATL_CLOSE_AT_EXIT int fd = memfd_create("history", MFD_CLOEXEC);
+    if (fd < 0)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "cannot store the list of snapshots: %s", strerror(errno));
+    wire->sink = fd;
+    const enum atl_code code = storage_wire_receive(wire, STORAGE_HISTORY_MAX_BYTES, &length, err);
+    if (code != ATL_OK)
+        return code;
+    char *text = atl_arena_array(arena, char, length + 1);
+    if (pread(fd, text, length, 0) != (ssize_t)length)
+        return atl_fail(err, ATL_E_INVALID, NULL, "received an incomplete list of snapshots");
+    return storage_history_read(text, wire->copy->stream_since, wire->copy->stream_end, arena, ret_history,
+                                err);
+}
+
+/* The source has deleted these, or a run has sent them without committing them. */
+static enum atl_code drop_snapshots(const struct storage_copy *copy, const struct storage_history *history,
+                                    struct atl_arena *arena, struct atl_error *err)
+{
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    enum atl_code code = device_describe(copy->storage, copy->slot.temporary, arena, &found, err);
+    for (size_t i = 0; code == ATL_OK && i < found->n_snapshots; i++)
+        if (storage_history_drops(history, found->snapshots[i]))
+            code = device_drop_snapshot(copy->storage, copy->slot.temporary, found->snapshots[i], err);
+    return code;
+}
+
+static enum atl_code receive_snapshot(struct storage_wire *wire, struct pump *pump, struct atl_error *err)
+{
+    uint64_t length = 0;
+    pump->call.folder = wire->copy->slot.volume.format == STORAGE_SUBVOL;
+    pump->call.size_bytes = wire->copy->size_bytes;
+    enum atl_code code = start_pump(pump, false, err);
+    if (code != ATL_OK)
+        return code;
+    wire->sink = pump->fd;
+    code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
+    return end_pump(pump, code, code == ATL_E_IO, err);
+}
+
+enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct storage_copy *copy = wire->copy;
+    struct storage_history history = {0};
+    enum atl_code code = receive_history(wire, &arena, &history, err);
+    if (code == ATL_OK && history.kept > 0)
+        code = drop_snapshots(copy, &history, &arena, err);
+    for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
+        struct pump pump = pump_for(copy, copy->slot.temporary, &history, i);
+        code = receive_snapshot(wire, &pump, err);
+    }
+    if (code != ATL_OK || copy->slot.is_replica)
+        return code;
+    return device_drop_snapshot(copy->storage, copy->slot.temporary, STORAGE_MOVE_SNAPSHOT, err);
+}

@@ -1,0 +1,29 @@
+/* The subvolumes of btrfs, through its ioctls. Each is an entry of an open folder. Failures set errno. */
+#ifndef WORKER_DRIVERS_BTRFS_H
+#define WORKER_DRIVERS_BTRFS_H
+
+#include "drivers/driver.h"
+
+struct worker_btrfs_info {
+    uint64_t id; /* grows with each new subvolume */
+    int64_t ctime;
+    uint64_t quota_bytes; /* 0: none */
+    uint64_t used_bytes;  /* 0 without quotas */
+};
+
+/* Returns -1 unless the entry is a subvolume. */
+int worker_btrfs_open(int folder, const char *name);
+bool worker_btrfs_describe(const struct worker_call *call, int subvolume, struct worker_btrfs_info *ret_info);
+bool worker_btrfs_has_quotas(const struct worker_call *call, int fd);
+
+bool worker_btrfs_create(int folder, const char *name);
+bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_read_only);
+/* Succeeds if the entry is missing. Also removes the subvolumes that a container has created in it. */
+bool worker_btrfs_delete(int folder, const char *name);
+bool worker_btrfs_protect(int subvolume);
+/* Does nothing without quotas, or for 0. */
+bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t bytes);
+/* Waits until all changes are on the disk. */
+bool worker_btrfs_commit(int fd);
+
+#endif

@@ -1,0 +1,45 @@
+/*
+ * What the types zfspool and zfs share. A volume is the dataset POOL/VOLUME. Linked clones come from the
+ * snapshot __base__. A snapshot is active as a read-only clone, its view.
+ */
+#ifndef WORKER_DRIVERS_ZFS_H
+#define WORKER_DRIVERS_ZFS_H
+
+#include "core/zfs.h"
+#include "drivers/driver.h"
+
+#define WORKER_ZFS_REPORT_TIMEOUT ATL_MINUTE
+
+/* Runs a program on the machine that has the pool. Repeats it for a while if a dataset is busy. Errors:
+ * LIMIT, CONFLICT, EXISTS, ABSENT, IO. */
+ATL_MUST_CHECK enum atl_code worker_zfs_run(struct worker_call *call, const struct worker_tool *tool,
+                                            char **ret_output, struct atl_error *err);
+/* The words end with NULL. */
+ATL_MUST_CHECK enum atl_code worker_zfs_change(struct worker_call *call, const char *const *words,
+                                               struct atl_error *err);
+#define WORKER_ZFS(call, err, ...)                                                                           \
+    worker_zfs_change(call, (const char *const[]){"zfs", __VA_ARGS__, NULL}, err)
+
+/* Returns POOL/VOLUME or POOL/VOLUME@SNAPSHOT. */
+char *worker_zfs_name(const struct worker_call *call, const char *volume, const char *snapshot);
+/* Returns the name of the view of one of the request's snapshots, without the pool. */
+const char *worker_zfs_view(const struct worker_call *call, const char *snapshot);
+
+/* Reads a volume and its snapshots, the oldest first. The first item is the volume. Errors: ATL_E_ABSENT. */
+ATL_MUST_CHECK enum atl_code worker_zfs_describe(struct worker_call *call, const char *volume,
+                                                 struct worker_datasets *ret_datasets, struct atl_error *err);
+/* Returns the volume of the request, or the view of its snapshot, which it creates. */
+ATL_MUST_CHECK enum atl_code worker_zfs_open(struct worker_call *call,
+                                             const struct worker_dataset **ret_dataset,
+                                             struct atl_error *err);
+
+/* These verbs do not know how a volume is reached. `list` and `inspect` give the paths of a local pool. */
+worker_verb_fn worker_zfs_status, worker_zfs_list, worker_zfs_inspect, worker_zfs_create, worker_zfs_resize,
+    worker_zfs_rename, worker_zfs_remove, worker_zfs_snapshot, worker_zfs_rollback, worker_zfs_close_view,
+    worker_zfs_delete_snapshot, worker_zfs_protect, worker_zfs_clone;
+
+/* zfs_iscsi.c: runs the program on the server. */
+ATL_MUST_CHECK enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worker_tool *tool,
+                                                   char **ret_output, struct atl_error *err);
+
+#endif

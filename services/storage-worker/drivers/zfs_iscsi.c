@@ -1,0 +1,297 @@
+/* The type zfs: the zvols of a server, which LIO exports with one LUN each. The commands run through ssh. */
+#include <string.h>
+
+#include "drivers/export.h"
+#include "drivers/iscsi.h"
+#include "drivers/zfs.h"
+#include "pure/buf.h"
+#include "pure/fnv.h"
+
+#define TARGET_TIMEOUT (5 * ATL_MINUTE)
+
+enum { ANY_LUN = -1 };
+
+/* --- the server --- */
+
+/* ssh hands its command to a shell. */
+static const char *quote_words(const struct worker_call *call, const char *const *words)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_text(&text, "LC_ALL=C");
+    for (; *words != NULL; words++) {
+        atl_buf_text(&text, " '");
+        for (const char *at = *words; *at != '\0'; at++)
+            if (*at == '\'')
+                atl_buf_text(&text, "'\\''");
+            else
+                atl_buf_char(&text, *at);
+        atl_buf_char(&text, '\'');
+    }
+    return atl_arena_strdup(call->arena, text.data);
+}
+
+/* The connection stays open for a minute. It belongs to one server and one key. */
+enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worker_tool *tool,
+                                    char **ret_output, struct atl_error *err)
+{
+    struct worker_portal portal = {0};
+    const char *key = NULL;
+    enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
+    if (code != ATL_OK)
+        return code;
+    if (call->credential == NULL)
+        return atl_fail(err, ATL_E_INVALID, "keyring", "give the private ssh key for root@%s as keyring",
+                        portal.host);
+    code =
+        worker_write_secret(call, "ssh", atl_arena_format(call->arena, "%s\n", call->credential), &key, err);
+    if (code != ATL_OK)
+        return code;
+    const uint64_t hash = atl_fnv64_text(atl_fnv64_text(ATL_FNV64_INIT, portal.host), call->credential);
+    const char *control =
+        worker_private_path(call, "ssh", atl_arena_format(call->arena, "%016" PRIx64, hash));
+    struct worker_tool ssh = *tool;
+    ssh.package = "openssh-client";
+    ssh.argv = (const char *const[]){
+        "ssh",
+        "-F",
+        "none",
+        "-i",
+        key,
+        "-l",
+        "root",
+        "-S",
+        control,
+        "-oControlMaster=auto",
+        "-oControlPersist=60",
+        "-oBatchMode=yes",
+        "-oIdentitiesOnly=yes",
+        "-oLogLevel=ERROR",
+        "-oConnectTimeout=4",
+        "-oServerAliveInterval=5",
+        "-oStrictHostKeyChecking=accept-new",
+        atl_arena_format(call->arena, "-oUserKnownHostsFile=%s/known_hosts", call->state_dir),
+        "--",
+        portal.host,
+        quote_words(call, tool->argv),
+        NULL};
+    return worker_run(call, &ssh, ret_output, err);
+}
+
+/* --- LUNs --- */
+
+static const char *group_of(const struct worker_call *call)
+{
+    return call->settings->lio_tpg != NULL ? call->settings->lio_tpg : "tpg1";
+}
+
+static const char *device_of(const struct worker_call *call, const char *volume)
+{
+    const char *base = call->settings->zfs_base_path;
+    return atl_arena_format(call->arena, "%s/%s", base != NULL ? base : "/dev/zvol",
+                            worker_zfs_name(call, volume, NULL));
+}
+
+static enum atl_code read_luns(struct worker_call *call, char **ret_text, struct atl_error *err)
+{
+    static const char script[] =
+        "cd \"/sys/kernel/config/target/iscsi/$1/tpgt_${2#tpg}/lun\" 2>/dev/null || "
+        "{ echo \"LIO on the server has no target $1 with $2\" >&2; exit 1; }; "
+        "find . -type l -printf '%P %l\\n' | while read -r link store; do "
+        "read -r device <\"$link/udev_path\"; echo \"${link%%/*} ${store##*/} $device\"; done";
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"sh", "-c", script, "sh", call->settings->target, group_of(call), NULL},
+        .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    return worker_zfs_run_remote(call, &tool, ret_text, err);
+}
+
+/* Errors: ATL_E_ABSENT, without a text. */
+static enum atl_code find_lun(struct worker_call *call, const char *volume, struct worker_lio_lun *ret_lun,
+                              struct atl_error *err)
+{
+    char *luns = NULL;
+    const enum atl_code code = read_luns(call, &luns, err);
+    if (code != ATL_OK)
+        return code;
+    return worker_lio_find(luns, device_of(call, volume), call->arena, ret_lun) ? ATL_OK : ATL_E_ABSENT;
+}
+
+/* targetcli succeeds also if a command has failed, so the caller checks the result. */
+static enum atl_code run_targetcli(struct worker_call *call, const char *commands, char **ret_output,
+                                   struct atl_error *err)
+{
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"sh", "-c", "udevadm settle; targetcli 2>&1", NULL},
+        .input = atl_arena_format(call->arena, "%s/ saveconfig\nexit\n", commands),
+        .timeout = TARGET_TIMEOUT};
+    return worker_zfs_run_remote(call, &tool, ret_output, err);
+}
+
+static const char *describe_mapping(struct worker_call *call, const char *volume, int number)
+{
+    char *store = worker_zfs_name(call, volume, NULL);
+    for (char *slash = store; (slash = strchr(slash, '/')) != NULL;)
+        *slash = '-';
+    return atl_arena_format(call->arena,
+                            "/backstores/block create name=%s dev=%s\n"
+                            "/backstores/block/%s set attribute emulate_tpu=1\n"
+                            "/iscsi/%s/%s/luns create /backstores/block/%s%s\n",
+                            store, device_of(call, volume), store, call->settings->target, group_of(call),
+                            store, number != ANY_LUN ? atl_arena_format(call->arena, " lun=%d", number) : "");
+}
+
+/* Gives the volume a LUN, unless it has one. */
+static enum atl_code map_volume(struct worker_call *call, const char *volume, int number,
+                                struct worker_lio_lun *ret_lun, struct atl_error *err)
+{
+    char *output = NULL;
+    if (strpbrk(device_of(call, volume), " \t\r\n") != NULL)
+        return atl_fail(err, ATL_E_INVALID, "zfs-base-path", "zfs-base-path: give a path without spaces");
+    enum atl_code code = find_lun(call, volume, ret_lun, err);
+    if (code != ATL_E_ABSENT)
+        return code;
+    code = run_targetcli(call, describe_mapping(call, volume, number), &output, err);
+    if (code == ATL_OK)
+        code = find_lun(call, volume, ret_lun, err);
+    if (code == ATL_E_ABSENT)
+        return atl_fail(err, ATL_E_IO, NULL, "targetcli has not created a LUN for '%s'", volume);
+    return code;
+}
+
+static enum atl_code add_lun(struct worker_call *call, const char *volume, struct atl_error *err)
+{
+    return map_volume(call, volume, ANY_LUN, &(struct worker_lio_lun){0}, err);
+}
+
+/* LIO keeps the zvol open. The removal of the backstore takes its LUN along. */
+static enum atl_code remove_lun(struct worker_call *call, const char *volume, struct atl_error *err)
+{
+    struct worker_lio_lun lun = {0};
+    const enum atl_code code = find_lun(call, volume, &lun, err);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    return run_targetcli(call, atl_arena_format(call->arena, "/backstores/block delete %s\n", lun.backstore),
+                         NULL, err);
+}
+
+/* --- verbs --- */
+
+static enum atl_code remote_status(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = worker_zfs_status(call, err);
+    return code == ATL_OK ? read_luns(call, NULL, err) : code;
+}
+
+static enum atl_code set_paths(struct worker_call *call, struct atl_error *err)
+{
+    char *luns = NULL;
+    const enum atl_code code = read_luns(call, &luns, err);
+    for (size_t i = 0; code == ATL_OK && i < call->out->n_volumes; i++) {
+        Atoll__Storage__V1__WorkerVolume *volume = call->out->volumes[i];
+        struct worker_lio_lun lun = {0};
+        const bool is_mapped = worker_lio_find(luns, device_of(call, volume->name), call->arena, &lun);
+        volume->path = is_mapped ? worker_iscsi_url(call, lun.number) : NULL;
+    }
+    return code;
+}
+
+static enum atl_code remote_list(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = worker_zfs_list(call, err);
+    return code == ATL_OK ? set_paths(call, err) : code;
+}
+
+static enum atl_code remote_inspect(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = worker_zfs_inspect(call, err);
+    return code == ATL_OK ? set_paths(call, err) : code;
+}
+
+static enum atl_code remote_activate(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_dataset *dataset = NULL;
+    struct worker_lio_lun lun = {0};
+    enum atl_code code = worker_zfs_open(call, &dataset, err);
+    if (code == ATL_OK)
+        code = map_volume(call, strrchr(dataset->name, '/') + 1, ANY_LUN, &lun, err);
+    return code == ATL_OK ? worker_iscsi_activate_lun(call, lun.number, dataset->size_bytes, err) : code;
+}
+
+static enum atl_code remote_deactivate(struct worker_call *call, struct atl_error *err)
+{
+    enum atl_code code = worker_export_stop(call, err);
+    if (code == ATL_OK && call->in->snapshot != NULL)
+        code = remove_lun(call, worker_zfs_view(call, call->in->snapshot), err);
+    return code == ATL_OK ? worker_zfs_close_view(call, err) : code;
+}
+
+static enum atl_code remote_resize(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_datasets datasets = {0};
+    enum atl_code code = worker_zfs_resize(call, err);
+    if (code == ATL_OK)
+        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
+    return code == ATL_OK ? worker_export_grow(call, datasets.items[0].size_bytes, err) : code;
+}
+
+/* The volume gets its LUN again when it is activated. */
+static enum atl_code remote_rename(struct worker_call *call, struct atl_error *err)
+{
+    enum atl_code code = worker_export_stop(call, err);
+    if (code == ATL_OK)
+        code = remove_lun(call, call->in->volume, err);
+    return code == ATL_OK ? worker_zfs_rename(call, err) : code;
+}
+
+static enum atl_code remote_remove(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_datasets datasets = {0};
+    enum atl_code code = worker_export_stop(call, err);
+    if (code == ATL_OK)
+        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
+    for (size_t i = 1; code == ATL_OK && i < datasets.count; i++)
+        if (datasets.items[i].has_clones)
+            code = remove_lun(call, worker_zfs_view(call, datasets.items[i].snapshot), err);
+    if (code == ATL_OK)
+        code = remove_lun(call, call->in->volume, err);
+    return code == ATL_OK ? worker_zfs_remove(call, err) : code;
+}
+
+static enum atl_code remote_delete_snapshot(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = remove_lun(call, worker_zfs_view(call, call->in->snapshot), err);
+    return code == ATL_OK ? worker_zfs_delete_snapshot(call, err) : code;
+}
+
+/* An open zvol keeps its size. The LUN keeps its number, because saved memory names it. */
+static enum atl_code remote_rollback(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lio_lun lun = {0};
+    enum atl_code code = map_volume(call, call->in->volume, ANY_LUN, &lun, err);
+    if (code == ATL_OK)
+        code = worker_zfs_rollback(call, err);
+    if (code == ATL_OK)
+        code = remove_lun(call, call->in->volume, err);
+    return code == ATL_OK ? map_volume(call, call->in->volume, (int)lun.number, &lun, err) : code;
+}
+
+static enum atl_code remote_create(struct worker_call *call, struct atl_error *err)
+{
+    const enum atl_code code = worker_zfs_create(call, err);
+    return code == ATL_OK ? add_lun(call, call->in->volume, err) : code;
+}
+
+const struct worker_verb worker_zfs[] = {{"status", remote_status},
+                                         {"list", remote_list},
+                                         {"inspect", remote_inspect},
+                                         {"create", remote_create},
+                                         {"remove", remote_remove},
+                                         {"resize", remote_resize},
+                                         {"rename", remote_rename},
+                                         {"activate", remote_activate},
+                                         {"deactivate", remote_deactivate},
+                                         {"snapshot", worker_zfs_snapshot},
+                                         {"rollback", remote_rollback},
+                                         {"delete-snapshot", remote_delete_snapshot},
+                                         {"protect", worker_zfs_protect},
+                                         {"clone", worker_zfs_clone},
+                                         {NULL, NULL}};

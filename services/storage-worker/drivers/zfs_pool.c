@@ -1,0 +1,168 @@
+/* The type zfspool: zvols and file systems in a pool of this node. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "drivers/zfs.h"
+#include "io/fs.h"
+#include "io/wait.h"
+
+enum { NAME_BYTES = 256 };
+#define BLKZNAME     _IOR(0x12, 125, char[NAME_BYTES])
+#define LINK_TIMEOUT ATL_MINUTE
+
+/* zpool refuses a pool that another machine has imported. */
+static enum atl_code pool_status(struct worker_call *call, struct atl_error *err)
+{
+    struct atl_error error = {0};
+    enum atl_code code = worker_zfs_status(call, &error);
+    if (code != ATL_OK && strstr(error.text, "no such pool") != NULL) {
+        const char *pool =
+            atl_arena_strndup(call->arena, call->settings->pool, strcspn(call->settings->pool, "/"));
+        const char *const words[] = {"zpool", "import", "-o", "cachefile=none", pool, NULL};
+        code = worker_zfs_change(call, words, &error);
+        code = code == ATL_OK ? worker_zfs_status(call, &error) : code;
+    }
+    if (code != ATL_OK)
+        return atl_fail(err, code, NULL, "%s", error.text);
+    pb_storage_worker_status_set_quotas(call->out->status, true);
+    return ATL_OK;
+}
+
+/* A node without ZFS has no pools. */
+static enum atl_code pool_scan(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"zfs", "list", "-H", "-t", "filesystem", "-o", "name", NULL},
+        .package = "zfsutils-linux",
+        .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    if (access("/sys/module/zfs", F_OK) != 0)
+        return ATL_OK;
+    const enum atl_code code = worker_scan(call, &tool, WORKER_NAMES, err);
+    size_t count = 0;
+    for (size_t i = 0; i < call->out->n_findings; i++) {
+        const char *name = call->out->findings[i]->name;
+        if (strstr(name, "subvol-") == NULL && strstr(name, "basevol-") == NULL)
+            call->out->findings[count++] = call->out->findings[i];
+    }
+    call->out->n_findings = count;
+    return code;
+}
+
+/* udev makes and removes the links later. An old link may lead to another volume. Returns -1 then. */
+static int open_zvol(const struct worker_call *call, const char *dataset)
+{
+    char name[NAME_BYTES] = "";
+    ATL_CLOSE_AT_EXIT int fd =
+        open(atl_arena_format(call->arena, "/dev/zvol/%s", dataset), O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || ioctl(fd, BLKZNAME, name) != 0 || strncmp(name, dataset, sizeof name) != 0)
+        return -1;
+    return ATL_STEAL_FD(fd);
+}
+
+static enum atl_code wait_for_zvol(struct worker_call *call, const char *dataset, struct atl_error *err)
+{
+    struct atl_wait wait = atl_wait_begin(LINK_TIMEOUT, 10 * ATL_MS);
+    call->out->path = atl_arena_format(call->arena, "/dev/zvol/%s", dataset);
+    do {
+        ATL_CLOSE_AT_EXIT int fd = open_zvol(call, dataset);
+        if (fd >= 0)
+            return ATL_OK;
+        worker_progress(0);
+    } while (atl_wait_pause(&wait));
+    return atl_fail(err, ATL_E_IO, NULL, "udev has not created %s", call->out->path);
+}
+
+static enum atl_code pool_activate(struct worker_call *call, struct atl_error *err)
+{
+    const struct worker_dataset *dataset = NULL;
+    const enum atl_code code = worker_zfs_open(call, &dataset, err);
+    if (code != ATL_OK)
+        return code;
+    if (!dataset->is_folder)
+        return wait_for_zvol(call, dataset->name, err);
+    if (dataset->mountpoint == NULL)
+        return atl_fail(err, ATL_E_IO, NULL, "'%s' has no mount point; give one to '%s' with zfs set",
+                        dataset->name, call->settings->pool);
+    call->out->path = dataset->mountpoint;
+    return dataset->is_mounted ? ATL_OK : WORKER_ZFS(call, err, "mount", dataset->name);
+}
+
+/* ZFS does not see the writes that wait in the page cache of a zvol. */
+static enum atl_code pool_snapshot(struct worker_call *call, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = open_zvol(call, worker_zfs_name(call, call->in->volume, NULL));
+    worker_expect(10 * ATL_MINUTE);
+    if (fd >= 0 && fsync(fd) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write the cached data of '%s': %s", call->in->volume,
+                        strerror(errno));
+    return worker_zfs_snapshot(call, err);
+}
+
+/* --- streams --- */
+
+static enum atl_code pool_send(struct worker_call *call, struct atl_error *err)
+{
+    const char *volume = call->in->volume;
+    const char *argv[8] = {"zfs", "send", "-Lc"}; /* large and compressed blocks stay as they are */
+    size_t count = 3;
+    if (call->in->since != NULL) {
+        argv[count++] = "-i";
+        argv[count++] = worker_zfs_name(call, volume, call->in->since);
+    }
+    argv[count] = worker_zfs_name(call, volume, call->in->snapshot);
+    struct worker_datasets datasets = {0};
+    const enum atl_code code = worker_zfs_describe(call, volume, &datasets, err);
+    return code == ATL_OK
+               ? worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL,
+                                err)
+               : code;
+}
+
+/* A stream has no properties. */
+static enum atl_code set_properties(struct worker_call *call, struct atl_error *err)
+{
+    const char *name = worker_zfs_name(call, call->in->volume, NULL);
+    if (!call->in->folder)
+        return call->settings->sparse ? ATL_OK : WORKER_ZFS(call, err, "set", "refreservation=auto", name);
+    const char *quota = call->in->size_bytes != 0
+                            ? atl_arena_format(call->arena, "refquota=%" PRIu64, call->in->size_bytes)
+                            : "refquota=none";
+    return WORKER_ZFS(call, err, "set", "acltype=posixacl", "xattr=sa", quota, name);
+}
+
+/* -F drops the writes since the newest snapshot. A folder may have grown beyond its old quota. */
+static enum atl_code pool_receive(struct worker_call *call, struct atl_error *err)
+{
+    const char *name = worker_zfs_name(call, call->in->volume, call->in->snapshot);
+    const bool adds = call->in->since != NULL;
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"zfs", "receive", adds ? "-uF" : "-u", name, NULL}, .reads_pipe = true};
+    if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
+        return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
+    enum atl_code code = adds && call->in->folder ? set_properties(call, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = worker_zfs_run(call, &tool, NULL, err);
+    return code == ATL_OK && !adds ? set_properties(call, err) : code;
+}
+
+const struct worker_verb worker_zfspool[] = {{"status", pool_status},
+                                             {"scan", pool_scan},
+                                             {"list", worker_zfs_list},
+                                             {"inspect", worker_zfs_inspect},
+                                             {"create", worker_zfs_create},
+                                             {"remove", worker_zfs_remove},
+                                             {"resize", worker_zfs_resize},
+                                             {"rename", worker_zfs_rename},
+                                             {"activate", pool_activate},
+                                             {"deactivate", worker_zfs_close_view},
+                                             {"snapshot", pool_snapshot},
+                                             {"rollback", worker_zfs_rollback},
+                                             {"delete-snapshot", worker_zfs_delete_snapshot},
+                                             {"protect", worker_zfs_protect},
+                                             {"clone", worker_zfs_clone},
+                                             {"send", pool_send},
+                                             {"receive", pool_receive},
+                                             {NULL, NULL}};
