@@ -103,6 +103,8 @@ LONG = {
     "testbed.failover": LongTest(200, (*HA, COMPUTE + "disks/", COMPUTE + "replica/")),
     "testbed.life_mixed": LongTest(200, (STORAGE,)),
     "testbed.life_chain": LongTest(300, (STORAGE + "drivers/", "services/compute-agent/disks/")),
+    "testbed.life_btrfs": LongTest(200, (STORAGE, "services/storage-worker/")),
+    "testbed.life_streams": LongTest(400, (STORAGE, "services/storage-worker/", COMPUTE + "move/", COMPUTE + "replica/")),
     "testbed.life_rbd": LongTest(250, (STORAGE, "services/storage-worker/")),
     "testbed.life_strict": LongTest(250, (STORAGE, "services/storage-worker/")),
     "testbed.guests": LongTest(65, (COMPUTE + "guest/",)),
@@ -131,6 +133,7 @@ LONG = {
     "lab.lab_purge": LongTest(900),
     "lab.lab_quickstart": LongTest(600),
     "lab.lab_iscsi": LongTest(900),
+    "lab.lab_lives": LongTest(3000),
     "lab.lab_san": LongTest(1100),
     "lab.lab_storage": LongTest(1100),
 }

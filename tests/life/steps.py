@@ -175,7 +175,7 @@ class Step:
     def back_up(self) -> Life | None:
         if self.life.state == "hibernated":
             return None
-        node = f"/nodes/n{self.life.node}"
+        node = f"/nodes/{self.world.name(self.life.node)}"
         if self.life.backup:  # the next one may get the same name
             self.world.finish(self.life, self.world.begin(self.life, "delete", f"{node}/storage/archives/content/"
                                                           + self.life.backup[0].replace("/", "%2F")))
@@ -191,8 +191,8 @@ class Step:
         source = {"archive": life.backup[0]} if self.is_vm else {"ostemplate": life.backup[0], "restore": 1}
         is_over = life.state == "stopped" and self.chance.random() < 0.7
         restored = life.but(moments=life.backup[2], snapshots={}) if is_over else Life(self.new_id(), life.node, life.backup[2])
-        self.world.finish(life, self.world.begin(life, "post", f"/nodes/n{life.node}/{self.world.kind}", vmid=restored.vmid,
-                                                 storage="one", force=int(is_over), **source))
+        self.world.finish(life, self.world.begin(life, "post", f"/nodes/{self.world.name(life.node)}/{self.world.kind}",
+                                                 vmid=restored.vmid, storage="one", force=int(is_over), **source))
         if is_over:
             return restored
         self.check_and_remove(restored)
@@ -203,9 +203,9 @@ class Step:
     def migrate(self) -> Life | None:
         life, target = self.life, self.other_node()
         how = {"online": 1, "with-local-disks": 1} if self.is_vm else {"restart": 1, "timeout": 20}
-        moved = self.do(life.but(node=target, replica=None), "post", "migrate", target=f"n{target}", **how)
+        moved = self.do(life.but(node=target, replica=None), "post", "migrate", target=self.world.name(target), **how)
         if self.has_job():
-            self.wait_for_job(moved, f"n{life.node}")
+            self.wait_for_job(moved, self.world.name(life.node))
         return moved
 
     def has_job(self) -> bool:
@@ -213,9 +213,10 @@ class Step:
 
     def wait_for_job(self, life: Life, target: str | None = None) -> dict[str, Any]:
         def read_idle() -> dict[str, Any] | None:
-            status = self.world.rest(life).get(f"/nodes/n{life.node}/replication/{life.vmid}-0/status")
+            status = self.world.rest(life).get(f"/nodes/{self.world.name(life.node)}/replication/{life.vmid}-0/status")
             is_idle = status["state"] not in ("running", "outdated") and (target or status["state"] != "new")
-            return status if is_idle and status["source"] == f"n{life.node}" and target in (None, status["target"]) else None
+            is_here = status["source"] == self.world.name(life.node)
+            return status if is_idle and is_here and target in (None, status["target"]) else None
         return wait_for_api("the replication job", LIMIT_S, read_idle, 0.1)
 
     def replicate(self) -> Life | None:
@@ -223,11 +224,11 @@ class Step:
         if self.world.is_shared or not (self.world.has_files or self.world.storages.has_streams) or life.state == "hibernated":
             return None
         if self.has_job():
-            self.wait_for_job(life, f"n{target}")
-            self.world.rest(life).post(f"/nodes/n{life.node}/replication/{life.vmid}-0/schedule_now")
+            self.wait_for_job(life, self.world.name(target))
+            self.world.rest(life).post(f"/nodes/{self.world.name(life.node)}/replication/{life.vmid}-0/schedule_now")
         else:
-            self.world.begin(life, "post", "/cluster/replication", id=f"{life.vmid}-0", type="local", target=f"n{target}",
-                             schedule=NEVER)
+            self.world.begin(life, "post", "/cluster/replication", id=f"{life.vmid}-0", type="local",
+                             target=self.world.name(target), schedule=NEVER)
         status = self.wait_for_job(life)
         assert status["state"] == "ok", status
         return life.but(replica=(target, life.moments))
@@ -246,8 +247,8 @@ class Step:
         wait_for_api("the end of the guest's tasks", LIMIT_S, lambda: all(
             "endtime" in task for task in self.world.rest(moved).get("/cluster/tasks") if task.get("id") == str(life.vmid)))
         self.world.testbed.atoll(moved.node, "replication", "recover", f"{life.vmid}-0",
-                                 "--node", f"n{moved.node}", "--start", "0")
-        self.wait_for_job(moved, f"n{life.node}")
+                                 "--node", self.world.name(moved.node), "--start", "0")
+        self.wait_for_job(moved, self.world.name(life.node))
         return moved
 
 

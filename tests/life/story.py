@@ -17,13 +17,15 @@ from world import Refused, World
 
 
 def delete(world: World, life: Life, name: str, point: str | None = None, cut: str | None = None) -> Life:
-    world.arm(life, point)
+    if point:
+        world.arm(life, point)
     try:
         world.do(life, "delete", f"snapshot/{name}")
         assert point is None, "the worker was not killed"
     except Refused as refusal:
         assert point and str(refusal).startswith("interrupted"), refusal
-    world.arm(life, None)
+    if point:
+        world.arm(life, None)
     if cut:
         cut_power(world, life)
     return life.but(snapshots={key: saved for key, saved in life.snapshots.items() if key != name},

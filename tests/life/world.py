@@ -11,7 +11,7 @@ from model import BLOCK, BLOCKS, Life, Write, content
 from storages import STORAGES, Folders
 from support.deploy import guests
 from support.rest import ApiError, Rest
-from support.testbed_guests import Container, task_log
+from support.testbed_guests import Container
 from support.wait import wait_for_api
 
 LIMIT_S = 180  # only ends a wait that would never end
@@ -30,11 +30,17 @@ class World:
         self.testbed, self.pool, self.is_shared = storages.testbed, storages.pool, storages.is_shared
         self.has_files = all(map(storages.has_files, STORAGES))
 
+    def name(self, node: int) -> str:
+        return f"n{node}"
+
+    def read_log(self, life: Life, upid: str) -> str:
+        return "\n".join(row["t"] for row in self.rest(life).get(f"/nodes/{self.name(life.node)}/tasks/{upid}/log", limit=2000))
+
     def rest(self, life: Life) -> Rest:
         return self.testbed.rest(life.node)
 
     def path(self, life: Life, tail: str = "") -> str:
-        return f"/nodes/n{life.node}/{self.kind}/{life.vmid}" + (f"/{tail}" if tail else "")
+        return f"/nodes/{self.name(life.node)}/{self.kind}/{life.vmid}" + (f"/{tail}" if tail else "")
 
     def begin(self, life: Life, verb: str, path: str, /, **params: Any) -> Any:
         try:
@@ -47,12 +53,12 @@ class World:
         if not str(upid).startswith("UPID:"):
             return ""
         end = time.monotonic() + LIMIT_S
-        while (status := self.rest(life).get(f"/nodes/n{life.node}/tasks/{upid}/status"))["status"] != "stopped":
-            assert time.monotonic() < end, f"the task does not end:\n{task_log(self.rest(life), life.node, upid)}"
+        while (status := self.rest(life).get(f"/nodes/{self.name(life.node)}/tasks/{upid}/status"))["status"] != "stopped":
+            assert time.monotonic() < end, f"the task does not end:\n{self.read_log(life, upid)}"
             if meanwhile:
                 meanwhile()
             time.sleep(0.03)
-        log = task_log(self.rest(life), life.node, upid)
+        log = self.read_log(life, upid)
         if not re.match("OK|WARNINGS", status["exitstatus"]):
             raise Refused(f"{status['exitstatus']}\n{log}")
         return log
@@ -73,7 +79,7 @@ class World:
     def wait_quiet(self, life: Life) -> None:
         """Waits until the guest is on its node, has no task, and has no lock of a task."""
         def is_quiet() -> bool:
-            active = self.rest(life).get(f"/nodes/n{life.node}/tasks", source="active")
+            active = self.rest(life).get(f"/nodes/{self.name(life.node)}/tasks", source="active")
             return not active and self.settings(life).get("lock", "suspended") == "suspended"
         wait_for_api(f"guest {life.vmid} to be unlocked", LIMIT_S, is_quiet, 0.05)
 
@@ -103,8 +109,8 @@ class World:
         found = []
         for node in [life.node] if self.is_shared or has_job else (1, 2):
             for storage in STORAGES:
-                rows = self.testbed.rest(node).get(f"/nodes/n{node}/storage/{storage}/content", vmid=life.vmid)
-                found += [f"{row['volid']} on n{node}" for row in rows
+                rows = self.testbed.rest(node).get(f"/nodes/{self.name(node)}/storage/{storage}/content", vmid=life.vmid)
+                found += [f"{row['volid']} on {self.name(node)}" for row in rows
                           if row["content"] != "backup" and "-kept-" not in row["volid"]
                           and (node != life.node or re.split("[:/]", row["volid"])[-1] not in str(texts))]
         return found
@@ -163,7 +169,7 @@ class VmWorld(World):
     def create(self, vmid: int) -> Life:
         life = Life(vmid, 1, ({"scsi0": (0,) * BLOCKS},))
         controller, option = ("virtio-scsi-single", ",iothread=1") if self.has_iothread else ("virtio-scsi-pci", "")
-        self.finish(life, self.begin(life, "post", "/nodes/n1/qemu", vmid=vmid, memory=32, vga="none",
+        self.finish(life, self.begin(life, "post", f"/nodes/{self.name(1)}/qemu", vmid=vmid, memory=32, vga="none",
                                      scsihw=controller, scsi0=self.new_disk + option))
         return life
 
@@ -196,8 +202,9 @@ class CtWorld(World):
 
     def create(self, vmid: int) -> Life:
         life = Life(vmid, 1, ({"data": (0,) * BLOCKS},), "running")
-        self.finish(life, self.begin(life, "post", "/nodes/n1/lxc", vmid=vmid, memory=64, swap=0, ostype="unmanaged", start=1,
-                                     rootfs="one:0.015625", ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"))
+        self.finish(life, self.begin(life, "post", f"/nodes/{self.name(1)}/lxc", vmid=vmid, memory=64, swap=0,
+                                     ostype="unmanaged", start=1, rootfs="one:0.015625",
+                                     ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"))
         self.run(life, f"dd if=/dev/zero of=/data bs={BLOCK} count={BLOCKS}; sync /data")
         return life
 

@@ -23,9 +23,12 @@ STORAGES = {
     "iscsi": [*ANY, "portal", "target"],
     "iscsidirect": [*ANY, "portal", "target"],
     "lvmthin": [*ANY, "vgname", "thinpool"],
-    "lvm": [*ANY, *"vgname saferemove saferemove-stepsize tagged_only".split()],
+    "lvm": [*ANY, *"vgname shared base saferemove saferemove-stepsize tagged_only snapshot-as-volume-chain".split()],
+    "zfspool": [*ANY, "pool", "blocksize", "sparse", "mountpoint"],
+    "zfs": [*ANY, *"portal target pool iscsiprovider lio_tpg keyring blocksize sparse nowritecache zfs-base-path".split()],
+    "btrfs": [*(name for name in IMAGES if name != "content-dirs"), "is_mountpoint", "nocow"],
     "pbs": PBS_SETTINGS,
-    "plugin": [*ANY, *"program shared path server port pool username password options".split()],
+    "plugin": [*ANY, *"program shared path server port pool username password options snapshot-as-volume-chain".split()],
 }
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]
 RULES = {"node-affinity": [*RULE_SETTINGS, "nodes", "strict"], "resource-affinity": [*RULE_SETTINGS, "affinity"]}

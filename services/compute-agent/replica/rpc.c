@@ -204,6 +204,8 @@ static void handle_check(struct atl_request *request, const ProtobufCMessage *in
         if (compute_move_shared(storages, storage_count, storage))
             continue;
         has_local = true;
+        const struct compute_move_volume volume = {.volid = disks[i].volid, .storage = storage};
+        disks[i].has_streams = compute_move_stream(storages, storage_count, &volume) != NULL;
         reply.obstacle = compute_replica_obstacle(&disks[i], vmid, arena);
     }
     if (!has_local)

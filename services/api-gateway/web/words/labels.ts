@@ -158,7 +158,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     hotplug: ['Hotplug', '핫플러그'],
     hourly: ['Hourly snapshots to keep', '보존할 시간별 스냅샷'],
     http_proxy: ['HTTP proxy', 'HTTP 프록시'],
-    keyring: ['Keyring', '키링'],
+    keyring: ['Key', '키'],
     krbd: ['Kernel driver', '커널 드라이버'],
     monhost: ['Monitors', '모니터'],
     'node-is-off': ['The old node is switched off', '이전 노드가 꺼져 있음'],

@@ -1,0 +1,176 @@
+#!/usr/bin/python3
+"""The lives of guests on the storages that need kernel modules, on two lab machines. The first is also the server.
+
+The arguments choose among the keys of LIVES."""
+import contextlib
+import os
+import shlex
+import sys
+from typing import Any, NamedTuple, cast
+
+import support_path  # noqa: F401
+from model import Life
+from storages import STORAGES, Folders
+from story import tell
+from support import lab_image
+from support.deploy import guests
+from support.lab import Lab
+from support.paths import TOP
+from support.rest import Rest
+from support.skips import require_root
+from support.testbed import Testbed
+from test_whole_life import remove_guests
+from world import CtWorld, VmWorld, World
+
+TARGET, SERVER = "iqn.2026-01.org.example:tank", "10.78.0.1"
+MACHINE = f"""set -e
+modprobe -a zfs nfsv4 cifs; truncate -s 1G /srv/zfs /srv/lvm
+zpool create tank /srv/zfs; zfs create tank/one; zfs create tank/two
+vgcreate data $(losetup -f --show /srv/lvm); lvcreate -L 300M -T data/one; lvcreate -L 300M -T data/two
+atoll storage upload local --content vztmpl --filename /share/{os.path.basename(guests.TEMPLATE)}
+"""
+SERVICES = f"""set -e
+mkdir -p /srv/nfs/one /srv/nfs/two /root/.ssh; echo '/srv/nfs *(rw,no_root_squash,no_subtree_check)' >/etc/exports; exportfs -ra
+ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/key; cp /root/.ssh/key.pub /root/.ssh/authorized_keys
+targetcli <<END
+/iscsi create {TARGET}
+/iscsi/{TARGET}/tpg1 set attribute authentication=0 generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0
+exit
+END
+"""
+STREAMS = """write, snapshot sa, write, migrate, write, snapshot sb, write, clone, back up, replicate, write, delete sb,
+snapshot sc, replicate, write, migrate, write, rollback sc, start, write, replicate, snapshot sd, write, fail over, rollback sd,
+start, write, replicate, stop, migrate, delete sd, delete sc, rollback sa, delete sa, move, restore"""
+LINKED = "write, stop, template, start, write, snapshot sa, write, migrate, rollback sa, start, write"
+SHARED = "write, snapshot sa, write, migrate, write, clone, back up, rollback sa, delete sa, start, write, stop, move, restore"
+LOCAL = "write, snapshot sa, write, clone, back up, rollback sa, delete sa, start, write, migrate, write, stop, move, restore"
+
+
+class Kind(NamedTuple):
+    settings: dict[str, Any]  # {} stands for the storage's name
+    vm: tuple[str, ...]
+    container: tuple[str, ...]
+
+
+LIVES = {
+    "zfspool": Kind({"type": "zfspool", "pool": "tank/{}"}, (f"start, add disk, resize, {STREAMS}", f"start, {LINKED}"),
+                    (f"resize, {STREAMS}", LINKED)),
+    "zfs": Kind({"type": "zfs", "pool": "tank/{}", "portal": SERVER, "target": TARGET, "iscsiprovider": "LIO", "sparse": 1},
+                (f"start, resize, {SHARED}",), ()),
+    "lvmthin": Kind({"type": "lvmthin", "vgname": "data", "thinpool": "{}"}, (f"start, resize, {LOCAL}",), (LOCAL,)),
+    "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}"}, (f"start, resize, {SHARED}",), (SHARED,)),
+}
+
+
+class StorageLab(Lab):
+    IMAGE = lab_image.STORAGE
+
+
+class Site:
+    """The lab, with the methods of a testbed that a life uses."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+
+    def rest(self, node: int) -> Rest:
+        return self.lab.rest(self.lab.machine(min(node, 2)))
+
+    def shell(self, node: int, command: str) -> str:
+        return str(self.lab.machine(node).run(command, timeout=900))
+
+    def atoll(self, node: int, *words: str) -> None:
+        self.shell(node, shlex.join(["atoll", *words]))
+
+
+class LabStorages(Folders):
+    def __init__(self, site: Site, kind: str) -> None:
+        super().__init__(cast(Testbed, site), os.path.join(site.lab.folder, "pool"), contextlib.ExitStack())
+        self.site, self.kind = site, kind
+        self.is_shared, self.has_streams = kind in ("zfs", "nfs"), kind == "zfspool"
+
+    def settings(self, name: str) -> dict[str, Any]:
+        settings = {key: str(value).format(name) for key, value in LIVES[self.kind].settings.items()}
+        if self.kind == "zfs":
+            return {**settings, "keyring": self.site.shell(1, "cat /root/.ssh/key")}
+        return {**settings, "content": "images,rootdir", **({"sparse": 1} if self.has_streams and name == "one" else {})}
+
+    def has_files(self, _name: str) -> bool:
+        return self.kind == "nfs"
+
+    def export(self, node: int, volid: str, _target: str) -> None:
+        storage, name = volid.split(":")[0], volid.split(":")[1].split("/")[-1]
+        if self.kind == "nfs":
+            self.site.shell(node, f"qemu-img convert -U -O raw $(pvesm path {volid}) /srv/flat && cp /srv/flat /pool/flat")
+        elif self.kind == "lvmthin":
+            self.site.shell(node, f"lvchange -ay data/{name} && dd if=/dev/data/{name} of=/pool/flat bs=1M iflag=direct")
+        else:
+            self.site.shell(1 if self.is_shared else node,
+                            f"udevadm settle; dd if=/dev/zvol/tank/{storage}/{name} of=/pool/flat bs=1M iflag=direct")
+
+
+class InLab(World):
+    def name(self, node: int) -> str:
+        return f"l{node}"
+
+    def shell(self, node: int, command: str) -> str:
+        return cast(Site, self.testbed).shell(node, command)
+
+    def count_processes(self, word: bytes) -> int:
+        pattern = word.decode().replace("\0", "$")
+        return sum(int(self.shell(node, f"pgrep -cf '[{pattern[0]}]{pattern[1:]}' || true")) for node in (1, 2))
+
+
+class LabVms(InLab, VmWorld):
+    pass
+
+
+class LabContainers(InLab, CtWorld):
+    def run(self, life: Life, script: str) -> str:
+        return self.shell(life.node, shlex.join(["atoll", "ct", "exec", str(life.vmid), "--", "/bin/sh", "-c", script]))
+
+
+def set_up(site: Site) -> None:
+    site.lab.make_cluster()
+    for node in (1, 2):
+        site.shell(node, MACHINE)
+    site.shell(1, SERVICES)
+    site.rest(1).post("/storage", storage="archives", type="dir", path="/pool/archives", shared=1, content="backup")
+
+
+def check_driver(storages: LabStorages) -> None:
+    """Runs the conformance test in the first machine."""
+    with open(os.path.join(TOP, "tools", "storage-plugin", "conformance"), encoding="utf-8") as source:
+        storages.site.lab.machine(1).run("cat >/srv/conformance; mkdir -p /srv/driver/storage-worker", text_in=source.read())
+    settings = " ".join(f"{key}={str(value).format('two')}" for key, value in LIVES[storages.kind].settings.items())
+    print(storages.site.shell(1, f"python3 /srv/conformance --type={storages.kind} --credential=/root/.ssh/key "
+                                 f"\"$(find /usr -name atoll-storage-driver) /srv/driver /srv/driver\" {settings}"))
+
+
+def run_lives(site: Site, kind: str) -> None:
+    storages = LabStorages(site, kind)
+    for name in STORAGES:
+        site.rest(1).post("/storage", storage=name, **storages.settings(name))
+    for world, stories in ((LabVms(storages, False), LIVES[kind].vm), (LabContainers(storages), LIVES[kind].container)):
+        for story in stories:
+            print(f"--- {kind}, {world.kind}", flush=True)
+            tell(world, world.create(int(site.rest(1).get("/cluster/nextid"))), story)
+            remove_guests(world)
+    if kind != "nfs":
+        check_driver(storages)
+    for name in STORAGES:
+        site.rest(1).delete(f"/storage/{name}")
+
+
+def main() -> None:
+    require_root("disk images of the lab")
+    lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
+    with contextlib.ExitStack() as clean_up:
+        clean_up.callback(lab.down)
+        lab.up(2)
+        set_up(Site(lab))
+        for kind in sys.argv[1:] or LIVES:
+            run_lives(Site(lab), kind)
+
+
+if __name__ == "__main__":
+    main()
