@@ -29,11 +29,9 @@ def write_service(folder, comment, command, log_dir):
     write_script(os.path.join(folder, "log", "run"), f"#!/bin/sh\nexec svlogd -tt {shlex.quote(log_dir)}\n")
 
 
-# Capabilities of the services. storage-agent creates files for the users of QEMU and containers, sdn-agent creates
-# bridges and starts dnsmasq, and ha-lrm raises its own priority.
+# Capabilities of the services. sdn-agent creates bridges and starts dnsmasq, and ha-lrm raises its own priority.
 CAPABILITIES = {
     "ha-lrm": "+sys_nice",
-    "storage-agent": "+chown,+dac_override,+fowner,+fsetid,+setfcap,+sys_admin,+mknod,+setuid,+setgid,+kill",
     "sdn-agent": "+net_admin,+net_bind_service,+net_raw,+sys_admin,+setuid,+setgid,+setpcap,+chown,+kill,+dac_override",
 }
 

@@ -34,7 +34,7 @@ AFTER = {"compute-agent": ["libvirtd.service"], "storage-agent": ["atoll-storage
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service"]}
 # Stop timeouts. ha-lrm waits for the manager to freeze its resources, and for migrating guests.
 STOP_S = {"ha-lrm": 330}
-# Sandbox settings of the units. compute-agent and storage-agent must mount and create devices. A setuid helper
+# Sandbox settings of the units. compute-agent and storage-worker must mount and create devices. A setuid helper
 # (config-store's, for PAM) works only without NoNewPrivileges, which most of these settings imply.
 HARDENING = ["NoNewPrivileges=yes", "ProtectSystem=strict", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes",
              "ProtectKernelTunables=yes", "ProtectKernelModules=yes", "ProtectKernelLogs=yes", "ProtectControlGroups=yes",

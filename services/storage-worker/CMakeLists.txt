@@ -13,3 +13,4 @@ if(ATL_SANITIZE) # AddressSanitizer needs the C++ library before librados is loa
   target_link_options(atoll-storage-driver PRIVATE -Wl,--push-state,--no-as-needed,-l:libstdc++.so.6,--pop-state)
 endif()
 add_subdirectory(tests)
+target_sources(atoll-storage-worker PRIVATE files_socket.c)

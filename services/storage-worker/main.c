@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "files_socket.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
@@ -18,6 +19,7 @@ enum { DRIVERS_MAX = 512 };
 
 struct worker {
     struct atl_program *program;
+    struct worker_files *files;
     char *driver; /* its path */
     int fd;
     struct atl_watch *watch;
@@ -95,7 +97,7 @@ static enum atl_code start(struct atl_program *program, void **ret_self, struct 
         listen(worker->fd, DRIVERS_MAX) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot listen on '%s': %s", path, strerror(errno));
     worker->watch = atl_loop_fd(program->loop, worker->fd, ATL_READ, on_connection, worker);
-    return ATL_OK;
+    return worker_files_open(program, worker->driver, &worker->files, err);
 }
 
 /* Running drivers finish their requests. */
@@ -108,6 +110,7 @@ static void stop(void *self)
         atl_process_detach(&worker->drivers[i]);
     atl_watch_free(worker->watch);
     atl_close_ptr(&worker->fd);
+    worker_files_close(worker->files);
     free(worker->driver);
     free(worker);
 }

@@ -155,6 +155,11 @@ class Plugin(Devices, unittest.TestCase):
         cls.folder.mkdir()
         rest.post("/storage", storage="strict", type="plugin", program="strict", path=str(cls.folder))
 
+    def test_the_agent_has_no_capabilities(self) -> None:
+        status = env.run("sh", "-c", "cat /proc/$(pgrep -of bin/atoll-storage-agent.--run-dir)/status").stdout
+        self.assertIn("Name:\tatoll-storage-a", status)
+        self.assertIn(f"CapBnd:\t{0:016x}", status)
+
     def test_both_plugins_conform(self) -> None:
         for name in ("loop", "strict"):
             env.run(CONFORMANCE, f"{self.plugins}/{name}", f"path={self.folder}", timeout=300)

@@ -39,15 +39,15 @@ static enum atl_code check_place(const struct storage_store_rules *rules, int fo
 static enum atl_code open_folder(const struct storage_store_rules *rules, const char *path, int *ret_fd,
                                  struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int at = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int at = files_open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (const char *rest = path + 1; *rest != '\0'; rest += *rest == '/') {
         ATL_FREE_AT_EXIT char *part = atl_format("%.*s", (int)strcspn(rest, "/"), rest);
         enum atl_code code = check_place(rules, at, rest, err);
         if (code != ATL_OK)
             return code;
-        if (faccessat(at, part, F_OK, AT_EACCESS) != 0 && mkdirat(at, part, 0755) != 0 && errno != EEXIST)
+        if (!files_exists(at, part) && files_mkdirat(at, part, 0755) != 0 && errno != EEXIST)
             return fail_at(path, err);
-        int next = openat(at, part, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int next = files_openat(at, part, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
         if (next < 0)
             return fail_at(path, err);
         storage_close_fd(&at);
@@ -85,16 +85,15 @@ static bool give_tree(int folder, const struct passwd *user, int depth)
         if (!is_content(entry->d_name))
             continue;
         ATL_CLOSE_AT_EXIT int child =
-            openat(folder, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        good = child >= 0
-                   ? give_tree(child, user, depth + 1)
-                   : fchownat(folder, entry->d_name, user->pw_uid, user->pw_gid, AT_SYMLINK_NOFOLLOW) == 0;
+            files_openat(folder, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+        good = child >= 0 ? give_tree(child, user, depth + 1)
+                          : files_chown(folder, entry->d_name, user->pw_uid, user->pw_gid) == 0;
     }
     int cause = errno;
     if (stream != NULL)
         (void)closedir(stream);
     errno = cause;
-    return good && fchown(folder, user->pw_uid, user->pw_gid) == 0;
+    return good && files_chown(folder, "", user->pw_uid, user->pw_gid) == 0;
 }
 
 static enum atl_code give_folder(const struct storage_store_rules *rules, const char *path,
@@ -112,12 +111,12 @@ static enum atl_code give_folder(const struct storage_store_rules *rules, const 
     enum atl_code code = open_folder(rules, path, &folder, err);
     if (code != ATL_OK)
         return code;
-    bool is_store = fstatat(folder, ".chunks", &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
+    bool is_store = files_stat(folder, ".chunks", &st) == 0 && S_ISDIR(st.st_mode);
     if (fstat(folder, &st) == 0 && st.st_uid == user.pw_uid)
         return ATL_OK;
     if (!is_store && !is_empty(folder))
         return atl_fail(err, ATL_E_INVALID, "path", "'%s' is neither empty nor a backup store", path);
-    return fchmod(folder, 0750) == 0 && give_tree(folder, &user, 0) ? ATL_OK : fail_at(path, err);
+    return files_fchmod(folder, 0750) == 0 && give_tree(folder, &user, 0) ? ATL_OK : fail_at(path, err);
 }
 
 static void act_give(struct storage_job *job)

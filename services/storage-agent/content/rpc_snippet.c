@@ -50,7 +50,7 @@ static enum atl_code replace_snippet(struct storage_job *job,
         return code;
     slot.volume = job->volume;
     if (!atl_write_all(slot.fd, in->text, strlen(in->text)) ||
-        fchmod(slot.fd, in->executable ? 0750 : 0640) != 0)
+        files_fchmod(slot.fd, in->executable ? 0750 : 0640) != 0)
         code = atl_fail(&job->err, ATL_E_IO, NULL, "cannot write the snippet: %s", strerror(errno));
     if (code == ATL_OK)
         code = job->driver->commit(job->storage, &slot, &job->err);

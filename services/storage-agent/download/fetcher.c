@@ -1,6 +1,5 @@
 /* Runs atoll-fetch and reads its events; see download.h. */
 #include <errno.h>
-#include <limits.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -102,13 +101,6 @@ static int write_job(const Atoll__Image__V1__Fetch *job, struct atl_arena *arena
     return ATL_STEAL_FD(fd);
 }
 
-static const char *find_program(struct atl_arena *arena)
-{
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    return atl_arena_format(arena, "%.*satoll-fetch", slash != NULL ? (int)(slash + 1 - self) : 0, self);
-}
-
 enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct atl_arena *arena,
                                   Atoll__Image__V1__FetchEvent **ret_result, struct atl_error *err)
 {
@@ -117,7 +109,7 @@ enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct 
     ATL_CLOSE_AT_EXIT int input = write_job(fetcher->job, arena);
     if (input < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot start the download: %s", strerror(errno));
-    const char *const argv[] = {find_program(arena), NULL};
+    const char *const argv[] = {storage_run_sibling("atoll-fetch", arena), NULL};
     const struct storage_filter filter = {.input = input, .consume = read_events, .user = &reader};
     const struct storage_run run = {.argv = argv,
                                     .fds = &fetcher->output,

@@ -85,8 +85,7 @@ static enum atl_code fetch_file(struct download_op *op, struct atl_error *err)
         return code;
     /* A descriptor of its own does not share the lock, so a program that outlives this task cannot hold it.
      */
-    ATL_CLOSE_AT_EXIT int output =
-        open(atl_arena_format(&op->arena, "/proc/self/fd/%d", op->slot.fd), O_WRONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int output = files_reopen(op->slot.fd, O_WRONLY);
     if (output < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open the new file: %s", strerror(errno));
     return storage_fetcher_run(
@@ -186,6 +185,7 @@ static enum atl_code run_download(struct download_op *op, struct atl_error *err)
 enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, size_t size,
                                     struct atl_error *err)
 {
+    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     struct download_op op = {.task = task, .slot = {.fd = -1}};
     op.job = (const void *)atl_unpack(&atl_msg_image_v1_DownloadJob, spec, size, &op.arena);
     enum atl_code code = run_download(&op, err);
@@ -197,6 +197,7 @@ enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, 
 enum atl_code storage_update_task(struct atl_task *task, const uint8_t *spec, size_t size,
                                   struct atl_error *err)
 {
+    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Image__V1__UpdateJob *job =
         (const void *)atl_unpack(&atl_msg_image_v1_UpdateJob, spec, size, &arena);

@@ -81,8 +81,8 @@ static enum atl_code open_link(struct chain *chain, struct chain_link *link, uin
     if (code != ATL_OK)
         return code;
     link->path = reply->path;
-    link->fd = open(link->path, O_RDONLY | O_CLOEXEC);
-    ATL_CLOSE_AT_EXIT int direct = open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    link->fd = files_open(link->path, O_RDONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int direct = files_open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
     if (link->fd < 0 || pread(direct >= 0 ? direct : link->fd, head, HEAD_BYTES, 0) != HEAD_BYTES)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", link->path, strerror(errno));
     return ATL_OK;
@@ -141,7 +141,7 @@ enum atl_code chain_evict(struct chain *chain, struct atl_error *err)
 
 enum atl_code chain_make_writable(struct chain_link *link, struct atl_error *err)
 {
-    int fd = open(link->path, O_RDWR | O_CLOEXEC);
+    int fd = files_open(link->path, O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", link->path, strerror(errno));
     storage_close_fd(&link->fd);

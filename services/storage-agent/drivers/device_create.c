@@ -167,7 +167,7 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
         return code;
     const char *path = call.reply->path != NULL ? call.reply->path : "";
     const bool is_folder = slot->volume.format == STORAGE_SUBVOL;
-    slot->fd = open(path, (is_folder ? O_RDONLY | O_DIRECTORY : O_RDWR) | O_CLOEXEC);
+    slot->fd = files_open(path, (is_folder ? O_RDONLY | O_DIRECTORY : O_RDWR) | O_CLOEXEC);
     if (is_folder && slot->fd >= 0)
         return ATL_OK;
     const off_t end = slot->fd >= 0 ? lseek(slot->fd, 0, SEEK_END) : -1;

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "drivers/mounted.h"
@@ -31,7 +30,8 @@ enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name
 static enum atl_code check_mountpoint(const struct storage_definition *storage, struct atl_error *err)
 {
     struct statx info;
-    if (statx(AT_FDCWD, storage->mountpoint, 0, STATX_BASIC_STATS, &info) < 0)
+    ATL_CLOSE_AT_EXIT int fd = files_open(storage->mountpoint, O_PATH | O_DIRECTORY);
+    if (fd < 0 || statx(fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS, &info) < 0)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: '%s': %s", storage->id,
                         storage->mountpoint, strerror(errno));
     if ((info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)
@@ -49,7 +49,7 @@ enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_f
         return ATL_E_STATE;
     if (storage->mountpoint != NULL && check_mountpoint(storage, err) != ATL_OK)
         return ATL_E_STATE;
-    int fd = open(storage->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = files_open(storage->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: cannot open '%s': %s",
                         storage->id, storage->path, strerror(errno));
@@ -57,10 +57,9 @@ enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_f
     return ATL_OK;
 }
 
-static int open_beneath(int root, const char *path, uint64_t flags)
+static int open_beneath(int root, const char *path, int flags)
 {
-    struct open_how how = {.flags = flags | O_CLOEXEC, .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
-    return (int)syscall(SYS_openat2, root, path, &how, sizeof how);
+    return files_open_resolved(root, path, flags, 0, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS);
 }
 
 enum atl_code dir_open_folder(int root, const char *folder, bool create, int *ret_fd, struct atl_error *err)
@@ -72,7 +71,7 @@ enum atl_code dir_open_folder(int root, const char *folder, bool create, int *re
         for (const char *rest = folder; *rest != '\0' && at >= 0;) {
             size_t length = strcspn(rest, "/");
             (void)snprintf(part, sizeof part, "%.*s", (int)length, rest);
-            if (mkdirat(at, part, 0755) < 0 && errno != EEXIST)
+            if (files_mkdirat(at, part, 0755) < 0 && errno != EEXIST)
                 return dir_fail(err, "cannot create folder", folder);
             int next = open_beneath(at, part, O_RDONLY | O_DIRECTORY);
             storage_close_fd(&at);
@@ -104,7 +103,7 @@ enum atl_code dir_open_parent(const struct storage_definition *storage, const st
 
 DIR *dir_stream(int fd)
 {
-    int own = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int own = files_openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     DIR *stream = own >= 0 ? fdopendir(own) : NULL;
     if (stream == NULL && own >= 0)
         (void)close(own);
@@ -119,7 +118,7 @@ static enum atl_code create_base_folder(const char *path, struct atl_error *err)
     for (char *slash = strchr(part + 1, '/');; slash = strchr(slash + 1, '/')) {
         if (slash != NULL)
             *slash = '\0';
-        if (mkdir(part, 0755) < 0 && errno != EEXIST)
+        if (files_mkdirat(AT_FDCWD, part, 0755) < 0 && errno != EEXIST)
             return atl_fail(err, ATL_E_STATE, "path", "cannot create folder '%s': %s", part, strerror(errno));
         if (slash == NULL)
             return ATL_OK;
@@ -133,7 +132,8 @@ static enum atl_code dir_activate(const struct storage_definition *storage, stru
     enum atl_code code = ATL_OK;
     if (storage->mountpoint != NULL && storage->create_base)
         code = check_mountpoint(storage, err);
-    if (code == ATL_OK && storage->path != NULL && storage->create_base && access(storage->path, F_OK) < 0)
+    if (code == ATL_OK && storage->path != NULL && storage->create_base &&
+        !files_exists(AT_FDCWD, storage->path))
         code = create_base_folder(storage->path, err);
     if (code == ATL_OK)
         code = dir_open_root(storage, &root, err);
@@ -171,8 +171,7 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
 {
     struct stat st;
     struct storage_info info = {0};
-    if (fstatat(folder, volume->file, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-        dir_is_placeholder(folder, volume->file, &st))
+    if (files_stat(folder, volume->file, &st) < 0 || dir_is_placeholder(folder, volume->file, &st))
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' does not exist", volume->name);
     bool is_folder = volume->format == STORAGE_SUBVOL;
     if (is_folder ? !S_ISDIR(st.st_mode) : !S_ISREG(st.st_mode))
@@ -186,7 +185,7 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
     if (volume->format == STORAGE_QCOW2 || volume->format == STORAGE_VMDK) {
         struct storage_image image = {0};
         ATL_CLOSE_AT_EXIT int fd =
-            openat(folder, volume->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+            files_openat(folder, volume->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
         if (fd < 0 || storage_read_image(fd, volume->format, &image, NULL) != ATL_OK)
             info.size_bytes = 0; /* list an invalid image with size 0 */
         else
@@ -221,7 +220,7 @@ static enum atl_code dir_open(const struct storage_definition *storage, const st
         return code;
     ATL_CLOSE_AT_EXIT int fd = -1;
     if (folder >= 0)
-        fd = openat(folder, volume->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        fd = files_openat(folder, volume->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (folder >= 0 && fd < 0 && errno != ENOENT && errno != ELOOP)
         return dir_fail(err, "cannot open", volume->name);
     mode_t requested = volume->format == STORAGE_SUBVOL ? S_IFDIR : S_IFREG;
@@ -280,7 +279,7 @@ void dir_protect_folder(int folder, bool adds_subvol)
         (void)closedir(stream);
     if (fstat(folder, &st) < 0 || has_subvol == ((st.st_mode & 077) == 0))
         return;
-    (void)fchmod(folder, has_subvol ? 0700 : 0755); /* some file systems have no modes */
+    (void)files_fchmod(folder, has_subvol ? 0700 : 0755); /* some file systems have no modes */
 }
 
 struct list_op {

@@ -63,15 +63,14 @@ enum atl_code dir_write_log(const struct storage_definition *storage, const stru
     if (code != ATL_OK)
         return code;
     dir_temporary_name(temporary, sizeof temporary);
-    const struct atl_fs_replace_options options = {
-        .folder_fd = &folder, .temporary = temporary, .mode = 0644};
-    return atl_fs_replace(name, bytes, size, &options, err);
+    return files_replace(folder, name, temporary, bytes, size, 0644) ? ATL_OK
+                                                                     : dir_fail(err, "cannot write", name);
 }
 
 void dir_remove_log(int folder, const struct storage_volume *volume)
 {
     char name[STORAGE_FILE_MAX + 4];
     if (log_name(volume, name))
-        (void)unlinkat(folder, name, 0); /* a backup may have no log */
+        (void)files_unlinkat(folder, name, 0); /* a backup may have no log */
     atl_backup_remove_failed_logs(folder, volume->file);
 }

@@ -55,7 +55,7 @@ enum atl_code dir_make_base(const struct storage_definition *storage, const stru
     enum atl_code code = volume->base ? ATL_OK : dir_rename(storage, volume, base, err);
     if (code == ATL_OK)
         code = storage_driver_dir.open(storage, base, &fd, err);
-    if (code == ATL_OK && base->format != STORAGE_SUBVOL && fchmod(fd, BASE_MODE) < 0)
+    if (code == ATL_OK && base->format != STORAGE_SUBVOL && files_fchmod(fd, BASE_MODE) < 0)
         return dir_fail(err, "cannot protect", base->name);
     return code;
 }

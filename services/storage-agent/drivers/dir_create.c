@@ -36,11 +36,11 @@ bool dir_temporary_ours(const char *name)
 
 int dir_rename_new(int from_folder, const char *from, int to_folder, const char *to)
 {
-    int result = renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE);
+    int result = files_renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE);
     if (result == 0 || errno != EINVAL) /* NFS and FUSE lack the flag */
         return result;
-    if (faccessat(to_folder, to, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
-        return renameat(from_folder, from, to_folder, to);
+    if (!files_exists(to_folder, to))
+        return files_renameat(from_folder, from, to_folder, to);
     errno = EEXIST;
     return -1;
 }
@@ -72,12 +72,11 @@ bool dir_read_placeholder(int folder, const char *name, char *ret_temporary, siz
 {
     char text[PLACEHOLDER_MAX] = "";
     struct stat st;
-    if (readlinkat(folder, name, text, sizeof text - 1) > 0)
+    if (files_readlinkat(folder, name, text, sizeof text - 1) > 0)
         return atl_copy(ret_temporary, size, text);
-    if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
-        st.st_size >= PLACEHOLDER_MAX)
+    if (files_stat(folder, name, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size >= PLACEHOLDER_MAX)
         return false;
-    ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     return fd >= 0 && read(fd, text, sizeof text - 1) > 0 &&
            strncmp(text, PLACEHOLDER_HEAD, strlen(PLACEHOLDER_HEAD)) == 0 &&
            atl_copy(ret_temporary, size, text + strlen(PLACEHOLDER_HEAD));
@@ -92,14 +91,14 @@ bool dir_is_placeholder(int folder, const char *name, const struct stat *st)
 
 static int create_placeholder_file(const struct reserve_op *reserve_op, const char *file)
 {
-    ATL_CLOSE_AT_EXIT int fd =
-        openat(reserve_op->folder, file, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, VOLUME_MODE);
+    ATL_CLOSE_AT_EXIT int fd = files_openat(
+        reserve_op->folder, file, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, VOLUME_MODE);
     if (fd < 0)
         return -1;
     if (dprintf(fd, PLACEHOLDER_HEAD "%s", reserve_op->temporary) > 0)
         return 0;
     const int reason = errno;
-    (void)unlinkat(reserve_op->folder, file, 0);
+    (void)files_unlinkat(reserve_op->folder, file, 0);
     errno = reason;
     return -1;
 }
@@ -107,13 +106,13 @@ static int create_placeholder_file(const struct reserve_op *reserve_op, const ch
 static int create_placeholder(const struct reserve_op *reserve_op, const char *file)
 {
     if (reserve_op->temporary == NULL)
-        return mkdirat(reserve_op->folder, file, 0755);
+        return files_mkdirat(reserve_op->folder, file, 0755);
     struct stat st;
-    if (fstatat(reserve_op->folder, file, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+    if (files_stat(reserve_op->folder, file, &st) == 0) {
         errno = EEXIST;
         return -1;
     }
-    if (symlinkat(reserve_op->temporary, reserve_op->folder, file) == 0)
+    if (files_symlinkat(reserve_op->temporary, reserve_op->folder, file) == 0)
         return 0;
     /* exFAT and SMB have no links */
     return errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP
@@ -154,11 +153,11 @@ static enum atl_code reserve_name(const struct reserve_op *reserve_op, const str
 static int create_temporary(int folder, const struct storage_slot *slot)
 {
     if (slot->volume.format != STORAGE_SUBVOL)
-        return openat(folder, slot->temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC,
-                      VOLUME_MODE);
-    if (mkdirat(folder, slot->temporary, 0755) < 0)
+        return files_openat(folder, slot->temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC,
+                            VOLUME_MODE);
+    if (files_mkdirat(folder, slot->temporary, 0755) < 0)
         return -1;
-    return openat(folder, slot->temporary, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    return files_openat(folder, slot->temporary, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
 }
 
 enum atl_code dir_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
@@ -180,7 +179,7 @@ enum atl_code dir_reserve(const struct storage_definition *storage, const struct
     slot.fd = create_temporary(folder, &slot);
     if (slot.fd < 0) {
         code = dir_fail(err, "cannot create volume", slot.volume.name);
-        (void)unlinkat(folder, slot.volume.file, 0);
+        (void)files_unlinkat(folder, slot.volume.file, 0);
         return code;
     }
     *ret_slot = slot;
@@ -196,7 +195,7 @@ enum atl_code dir_receive(const struct storage_definition *storage, struct stora
     if (code != ATL_OK)
         return code;
     dir_temporary_name(slot.temporary, sizeof slot.temporary);
-    slot.fd = openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+    slot.fd = files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (slot.fd < 0)
         return dir_fail(err, "cannot create a file in", storage->path);
     *ret_slot = slot;
@@ -213,7 +212,7 @@ enum atl_code dir_resume(const struct storage_definition *storage, struct storag
         code = dir_open_folder(root, slot->folder, false, &folder, err);
     if (code != ATL_OK)
         return code;
-    slot->fd = openat(folder, slot->temporary, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    slot->fd = files_openat(folder, slot->temporary, O_RDWR | O_NOFOLLOW | O_CLOEXEC, 0);
     if (slot->fd < 0 || flock(slot->fd, LOCK_EX | LOCK_NB) < 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "the uploaded file is missing, upload it again");
     return ATL_OK;
@@ -242,7 +241,7 @@ static enum atl_code commit_folder(int folder, struct storage_slot *slot, struct
 {
     if (syncfs(slot->fd) < 0)
         return dir_fail(err, "cannot write", slot->volume.name);
-    if (holds_name(folder, slot) && unlinkat(folder, slot->volume.file, 0) < 0)
+    if (holds_name(folder, slot) && files_unlinkat(folder, slot->volume.file, 0) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
     if (dir_rename_new(folder, slot->temporary, folder, slot->volume.file) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
@@ -269,9 +268,9 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     /* ISO images and templates are world-readable; guest disks are not. */
     mode_t mode = slot->volume.content == STORAGE_IMAGES ? VOLUME_MODE : 0644;
     bool keeps_mode = slot->volume.content == STORAGE_SNIPPETS; /* it may be a hook script */
-    if ((!keeps_mode && fchmod(slot->fd, mode) < 0) || fsync(slot->fd) < 0)
+    if ((!keeps_mode && files_fchmod(slot->fd, mode) < 0) || fsync(slot->fd) < 0)
         return dir_fail(err, "cannot write", slot->volume.name);
-    if (renameat(from, slot->temporary, folder, slot->volume.file) < 0)
+    if (files_renameat(from, slot->temporary, folder, slot->volume.file) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
     (void)fsync(folder); /* a name lost in a power failure is noticed and created again */
     slot_close(slot);
@@ -285,11 +284,11 @@ void dir_discard(const struct storage_definition *storage, struct storage_slot *
     if (slot->temporary[0] != '\0' && dir_open_root(storage, &root, NULL) == ATL_OK &&
         dir_open_folder(root, slot->folder, false, &folder, NULL) == ATL_OK) {
         if (holds_name(folder, slot))
-            (void)unlinkat(folder, slot->volume.file, 0);
+            (void)files_unlinkat(folder, slot->volume.file, 0);
         if (slot->volume.format == STORAGE_SUBVOL && slot->reserved)
             (void)!dir_remove_tree(folder, slot->temporary, NULL); /* the next start retries */
         else
-            (void)unlinkat(folder, slot->temporary, 0);
+            (void)files_unlinkat(folder, slot->temporary, 0);
     }
     slot_close(slot);
 }
@@ -427,7 +426,8 @@ enum atl_code dir_grow(const struct storage_definition *storage, const struct st
     code = dir_open_parent(storage, volume, false, &folder, err);
     if (code != ATL_OK)
         return code;
-    ATL_CLOSE_AT_EXIT int fd = openat(folder, volume->file, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd =
+        files_openat(folder, volume->file, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0)
         return dir_fail(err, "cannot open", volume->name);
     return grow_file(fd, volume, size, err);

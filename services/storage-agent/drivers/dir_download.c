@@ -24,10 +24,11 @@ enum atl_code dir_begin_download(const struct storage_definition *storage, struc
         struct stat st;
         dir_temporary_name(slot.temporary, sizeof slot.temporary - strlen(ending));
         memcpy(slot.temporary + strlen(slot.temporary), ending, sizeof ending);
-        slot.fd = openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+        slot.fd =
+            files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (slot.fd < 0)
             break;
-        if (flock(slot.fd, LOCK_EX) == 0 && fstatat(root, slot.temporary, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        if (flock(slot.fd, LOCK_EX) == 0 && files_stat(root, slot.temporary, &st) == 0) {
             *ret_slot = slot;
             return ATL_OK;
         }

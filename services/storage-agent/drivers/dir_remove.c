@@ -9,13 +9,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "files/client.h"
+
 /*
  * Empties one folder of the heap, a flat temporary folder: deletes files and moves subfolders into the heap
  * under a number. Any depth thus needs at most three descriptors, and no name is resolved twice.
  */
 static enum atl_code empty_folder(int heap, const char *name, unsigned int *next, struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int fd = openat(heap, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd = files_openat(heap, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     DIR *stream = fd >= 0 ? dir_stream(fd) : NULL;
     if (stream == NULL)
         return dir_fail(err, "cannot read folder", name);
@@ -25,18 +27,18 @@ static enum atl_code empty_folder(int heap, const char *name, unsigned int *next
         char number[16];
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        if (unlinkat(fd, entry->d_name, 0) == 0 || errno == ENOENT)
+        if (files_unlinkat(fd, entry->d_name, 0) == 0 || errno == ENOENT)
             continue;
         if (errno != EISDIR && errno != EPERM) {
             code = dir_fail(err, "cannot remove", entry->d_name);
             break;
         }
         (void)snprintf(number, sizeof number, "%u", (*next)++);
-        if (renameat(fd, entry->d_name, heap, number) < 0)
+        if (files_renameat(fd, entry->d_name, heap, number) < 0)
             code = dir_fail(err, "cannot remove folder", entry->d_name);
     }
     (void)closedir(stream);
-    if (code == ATL_OK && unlinkat(heap, name, AT_REMOVEDIR) < 0)
+    if (code == ATL_OK && files_unlinkat(heap, name, AT_REMOVEDIR) < 0)
         code = dir_fail(err, "cannot remove folder", name);
     return code;
 }
@@ -44,12 +46,13 @@ static enum atl_code empty_folder(int heap, const char *name, unsigned int *next
 static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_name, struct atl_error *err)
 {
     unsigned int next = 1;
-    if (mkdirat(fd, heap_name, 0700) < 0)
+    if (files_mkdirat(fd, heap_name, 0700) < 0)
         return dir_fail(err, "cannot create folder", heap_name);
-    ATL_CLOSE_AT_EXIT int heap = openat(fd, heap_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (heap < 0 || renameat(fd, name, heap, "0") < 0) {
+    ATL_CLOSE_AT_EXIT int heap =
+        files_openat(fd, heap_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    if (heap < 0 || files_renameat(fd, name, heap, "0") < 0) {
         enum atl_code code = dir_fail(err, "cannot remove folder", name);
-        (void)unlinkat(fd, heap_name, AT_REMOVEDIR);
+        (void)files_unlinkat(fd, heap_name, AT_REMOVEDIR);
         return code;
     }
     enum atl_code code = ATL_OK;
@@ -58,7 +61,7 @@ static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_n
         (void)snprintf(number, sizeof number, "%u", done);
         code = empty_folder(heap, number, &next, err);
     }
-    if (code == ATL_OK && unlinkat(fd, heap_name, AT_REMOVEDIR) < 0)
+    if (code == ATL_OK && files_unlinkat(fd, heap_name, AT_REMOVEDIR) < 0)
         code = dir_fail(err, "cannot remove folder", heap_name);
     return code;
 }
@@ -66,12 +69,12 @@ static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_n
 /* Removes a file or an empty folder; a folder with content is opened instead. A mount point is an error. */
 static enum atl_code remove_or_open(int fd, const char *name, int *ret_child, struct atl_error *err)
 {
-    if (unlinkat(fd, name, 0) == 0 || errno == ENOENT)
+    if (files_unlinkat(fd, name, 0) == 0 || errno == ENOENT)
         return ATL_OK;
-    if ((errno == EISDIR || errno == EPERM) && unlinkat(fd, name, AT_REMOVEDIR) == 0)
+    if ((errno == EISDIR || errno == EPERM) && files_unlinkat(fd, name, AT_REMOVEDIR) == 0)
         return ATL_OK;
     if (errno == ENOTEMPTY || errno == EEXIST)
-        *ret_child = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        *ret_child = files_openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     return *ret_child >= 0 ? ATL_OK : dir_fail(err, "cannot remove", name);
 }
 
@@ -108,13 +111,17 @@ static enum atl_code prune_innermost(int fd, const char *name, bool *ret_removed
 
 enum atl_code dir_remove_tree(int fd, const char *name, struct atl_error *err)
 {
+    struct files_call call = files_call_of(FILES_REMOVE_TREE, &fd, 1);
+    pb_storage_files_request_set_name(&call.request, name);
+    if (files_need_helper())
+        return files_ask_for_code(&call, err);
     char heap_name[STORAGE_ID_MAX + 64];
     dir_temporary_name(heap_name, sizeof heap_name);
     enum atl_code code = remove_by_heap(fd, name, heap_name, err);
     if (code != ATL_E_LIMIT)
         return code;
     /* A full file system has no space for the heap. Fall back to slower, repeated walks from the top. */
-    const char *rest = faccessat(fd, heap_name, F_OK, 0) == 0 ? heap_name : name;
+    const char *rest = files_exists(fd, heap_name) ? heap_name : name;
     bool is_removed = false;
     do
         code = prune_innermost(fd, rest, &is_removed, err);
@@ -133,24 +140,20 @@ void dir_read_marks(int folder, const struct storage_volume *volume, struct stor
     char name[STORAGE_FILE_MAX + 16];
     struct stat st;
     sidecar_name(name, sizeof name, volume, "protected");
-    info->protected = fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
+    info->protected = files_stat(folder, name, &st) == 0;
     sidecar_name(name, sizeof name, volume, "notes");
-    const struct atl_fs_read_options options = {
-        .folder_fd = &folder, .open_flags = O_NOFOLLOW | O_NONBLOCK, .truncate = true};
-    (void)atl_fs_read_text(name, info->notes, sizeof info->notes, &options, NULL); /* notes are optional */
+    (void)files_read_text(folder, name, info->notes, sizeof info->notes); /* notes are optional */
 }
 
 static enum atl_code write_notes(int folder, const char *name, const char *notes, struct atl_error *err)
 {
     size_t length = strlen(notes);
     if (length == 0)
-        return unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
-                                                                : ATL_OK;
+        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
+                                                                      : ATL_OK;
     char temporary[STORAGE_ID_MAX + 64];
     dir_temporary_name(temporary, sizeof temporary);
-    const struct atl_fs_replace_options options = {
-        .folder_fd = &folder, .temporary = temporary, .mode = 0644, .sync = true};
-    if (atl_fs_replace(name, notes, length, &options, NULL) != ATL_OK)
+    if (!files_replace(folder, name, temporary, notes, length, 0644))
         return dir_fail(err, "cannot write", name);
     return ATL_OK;
 }
@@ -158,9 +161,9 @@ static enum atl_code write_notes(int folder, const char *name, const char *notes
 static enum atl_code write_protection(int folder, const char *name, bool protected, struct atl_error *err)
 {
     if (!protected)
-        return unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
-                                                                : ATL_OK;
-    ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
+        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
+                                                                      : ATL_OK;
+    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
     return fd < 0 ? dir_fail(err, "cannot write", name) : ATL_OK;
 }
 
@@ -199,10 +202,10 @@ static enum atl_code remove_file(int folder, const struct storage_volume *volume
         if (info.protected)
             return atl_fail(err, ATL_E_STATE, NULL, "cannot remove protected archive '%s'", volume->name);
         sidecar_name(name, sizeof name, volume, "notes");
-        (void)unlinkat(folder, name, 0); /* most backups have no notes */
+        (void)files_unlinkat(folder, name, 0); /* most backups have no notes */
         dir_remove_log(folder, volume);
     }
-    if (unlinkat(folder, volume->file, 0) < 0 && errno != ENOENT)
+    if (files_unlinkat(folder, volume->file, 0) < 0 && errno != ENOENT)
         return dir_fail(err, "cannot remove", volume->name);
     return ATL_OK;
 }
@@ -218,7 +221,7 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
         return code;
     *ret_existed = false;
     /* A link only reserves a name: the volume does not exist yet. */
-    if (code == ATL_E_ABSENT || fstatat(folder, volume->file, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+    if (code == ATL_E_ABSENT || files_stat(folder, volume->file, &st) < 0 ||
         dir_is_placeholder(folder, volume->file, &st))
         return ATL_OK;
     code = dir_remove_snapshot_copies(folder, volume, err);
@@ -231,8 +234,8 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
     if (volume->vmid != 0 && volume->content != STORAGE_BACKUP &&
         dir_open_root(storage, &root, NULL) == ATL_OK) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        (void)unlinkat(root, storage_volume_folder(storage, volume, &arena),
-                       AT_REMOVEDIR); /* only if it is empty */
+        (void)files_unlinkat(root, storage_volume_folder(storage, volume, &arena),
+                             AT_REMOVEDIR); /* only if it is empty */
     }
     return ATL_OK;
 }
@@ -240,14 +243,14 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
 void dir_remove_leftover(int folder, const char *name)
 {
     struct stat st;
-    ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0 || fstat(fd, &st) < 0)
         return;
     enum atl_code code = ATL_OK;
     if (S_ISDIR(st.st_mode))
         code = dir_remove_tree(folder, name, NULL);
     else if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-        (void)unlinkat(folder, name, 0);
+        (void)files_unlinkat(folder, name, 0);
     (void)code; /* the next start retries */
 }
 
@@ -259,7 +262,7 @@ static void sweep_folder(int folder)
         char target[256];
         if (dir_read_placeholder(folder, entry->d_name, target, sizeof target)) {
             if (dir_temporary_ours(target))
-                (void)unlinkat(folder, entry->d_name, 0);
+                (void)files_unlinkat(folder, entry->d_name, 0);
         } else if (dir_temporary_ours(entry->d_name)) {
             dir_remove_leftover(folder, entry->d_name);
         }

@@ -58,20 +58,15 @@ static struct side_name side_name(const struct storage_volume *volume, const cha
     return name;
 }
 
-static bool file_exists(int folder, const char *name)
-{
-    struct stat status;
-    return fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
-}
-
 static int open_file(int folder, const char *name, int flags)
 {
-    return openat(folder, name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
+    return files_openat(folder, name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
 }
 
 static enum atl_code remove_file(int folder, const char *name, struct atl_error *err)
 {
-    return unlinkat(folder, name, 0) == 0 || errno == ENOENT ? ATL_OK : dir_fail(err, "cannot remove", name);
+    return files_unlinkat(folder, name, 0) == 0 || errno == ENOENT ? ATL_OK
+                                                                   : dir_fail(err, "cannot remove", name);
 }
 
 static enum atl_code sync_folder(int folder, const struct storage_volume *volume, struct atl_error *err)
@@ -152,17 +147,17 @@ static enum atl_code dir_open_staged(const struct storage_replica *replica, int 
 static bool is_at(int folder, const struct storage_volume *volume, const char *generation)
 {
     const struct side_name name = side_name(volume, "at");
-    const struct atl_fs_read_options options = {.folder_fd = &folder, .open_flags = O_NOFOLLOW | O_NONBLOCK};
-    char text[GENERATION_SIZE];
-    return atl_fs_read_text(name.text, text, sizeof text, &options, NULL) == ATL_OK &&
-           strcmp(text, generation) == 0 && file_exists(folder, volume->file);
+    char text[GENERATION_SIZE + 1];
+    return files_read_text(folder, name.text, text, sizeof text) && strcmp(text, generation) == 0 &&
+           files_exists(folder, volume->file);
 }
 
 static enum atl_code write_mark(int folder, const struct storage_replica *replica, struct atl_error *err)
 {
     const struct side_name name = side_name(replica->volume, "at");
-    const struct atl_fs_replace_options options = {.folder_fd = &folder, .mode = 0640, .sync = true};
-    if (atl_fs_replace(name.text, replica->generation, strlen(replica->generation), &options, NULL) != ATL_OK)
+    const struct side_name temporary = side_name(replica->volume, "at.new");
+    if (!files_replace(folder, name.text, temporary.text, replica->generation, strlen(replica->generation),
+                       0640))
         return dir_fail(err, "cannot write", name.text);
     return sync_folder(folder, replica->volume, err);
 }
@@ -197,7 +192,7 @@ static enum atl_code dir_receive_replica(const struct storage_replica *replica, 
     enum atl_code code = lock_folder(replica->storage, volume, true, &folder, err);
     if (code != ATL_OK)
         return code;
-    if (!replace && file_exists(folder, volume->file) && !file_exists(folder, mark.text))
+    if (!replace && files_exists(folder, volume->file) && !files_exists(folder, mark.text))
         return atl_fail(err, ATL_E_EXISTS, NULL,
                         "volume '%s:%s' exists and is not a replica; delete it there", volume->storage,
                         volume->name);
@@ -238,7 +233,7 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct side_name mark = side_name(volume, "at");
     const char *prefix = atl_arena_format(&arena, "vm-%" PRIu32 "-", volume->vmid);
-    if (!file_exists(folder, volume->file) || file_exists(folder, mark.text) ||
+    if (!files_exists(folder, volume->file) || files_exists(folder, mark.text) ||
         strncmp(volume->file, prefix, strlen(prefix)) != 0 || strstr(volume->file, "-cloudinit") != NULL)
         return ATL_OK;
     const char *kept = atl_arena_format(&arena, "%skept-%jd-", prefix, (intmax_t)time(NULL));
@@ -252,7 +247,8 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
         if (strncmp(name, volume->file, length) != 0 || (name[length] != '\0' && name[length] != '@') ||
             strstr(name, INFIX) != NULL)
             continue;
-        if (renameat(folder, name, folder, atl_arena_format(&arena, "%s%s", kept, name + strlen(prefix))) < 0)
+        if (files_renameat(folder, name, folder,
+                           atl_arena_format(&arena, "%s%s", kept, name + strlen(prefix))) < 0)
             code = dir_fail(err, "cannot rename", name);
     }
     (void)closedir(stream);
@@ -299,7 +295,7 @@ static enum atl_code apply_data(const struct storage_replica *replica, int folde
         code = keep_original(folder, volume, err);
     if (code == ATL_OK)
         code = write_mark(folder, replica, err);
-    if (code == ATL_OK && replica->base == NULL && renameat(folder, whole, folder, volume->file) < 0)
+    if (code == ATL_OK && replica->base == NULL && files_renameat(folder, whole, folder, volume->file) < 0)
         code = dir_fail(err, "cannot replace", volume->name);
     if (code == ATL_OK)
         code = remove_file(folder, data.text, err);
@@ -318,7 +314,7 @@ static enum atl_code settle_locked(const struct storage_replica *replica, int fo
     const struct storage_volume *volume = replica->volume;
     const struct side_name data = side_name(volume, replica->generation);
     bool is_current = is_at(folder, volume, replica->generation);
-    if (file_exists(folder, data.text) &&
+    if (files_exists(folder, data.text) &&
         (replica->base == NULL || is_current || is_at(folder, volume, replica->base)))
         return apply_data(replica, folder, cancel, err);
     return is_current ? ATL_OK : fail_outdated(volume, err);
@@ -364,8 +360,8 @@ static enum atl_code dir_promote(const struct storage_replica *replica, const ch
     enum atl_code code = lock_folder(replica->storage, volume, false, &folder, err);
     if (code != ATL_OK)
         return code;
-    if (file_exists(folder, volume->file) && !file_exists(folder, mark.text) &&
-        !file_exists(folder, data.text))
+    if (files_exists(folder, volume->file) && !files_exists(folder, mark.text) &&
+        !files_exists(folder, data.text))
         return ATL_OK; /* an earlier call has promoted it */
     code = settle_locked(replica, folder, NULL, err);
     if (code == ATL_OK && volume->base)
@@ -407,7 +403,7 @@ static enum atl_code dir_demote(const struct storage_replica *replica, struct at
     if (code != ATL_OK)
         return code;
     const struct side_name mark = side_name(replica->volume, "at");
-    if (file_exists(folder, mark.text))
+    if (files_exists(folder, mark.text))
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
     code = flatten_clone(replica, folder, err);
     if (code != ATL_OK)
@@ -444,7 +440,7 @@ static enum atl_code drop_volume(int folder, const struct storage_volume *volume
 {
     const struct side_name mark = side_name(volume, "at");
     enum atl_code code = remove_waiting(folder, volume, err);
-    if (code == ATL_OK && file_exists(folder, mark.text))
+    if (code == ATL_OK && files_exists(folder, mark.text))
         code = remove_file(folder, volume->file, err);
     return code == ATL_OK ? remove_file(folder, mark.text, err) : code;
 }
@@ -459,7 +455,7 @@ static enum atl_code keep_memory(int folder, const char *name, uint32_t vmid, st
         return ATL_OK;
     const char *kept =
         atl_arena_format(&arena, "%skept-%jd-%s", prefix, (intmax_t)time(NULL), name + strlen(prefix));
-    return renameat(folder, name, folder, kept) < 0 ? dir_fail(err, "cannot rename", name) : ATL_OK;
+    return files_renameat(folder, name, folder, kept) < 0 ? dir_fail(err, "cannot rename", name) : ATL_OK;
 }
 
 static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
@@ -494,7 +490,8 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
                                                             : keep_memory(folder, names[i], vmid, err);
     }
     if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
-        (void)unlinkat(root, storage_volume_folder(storage, &any, &arena), AT_REMOVEDIR); /* if it is empty */
+        (void)files_unlinkat(root, storage_volume_folder(storage, &any, &arena),
+                             AT_REMOVEDIR); /* if it is empty */
     return code;
 }
 

@@ -35,12 +35,12 @@ static struct copy_names names_of(const struct storage_volume *volume, const cha
 static int open_entry(int folder, const char *name, const struct storage_volume *volume, int access)
 {
     int flags = volume->format == STORAGE_SUBVOL ? O_RDONLY | O_DIRECTORY : access | O_NONBLOCK;
-    return openat(folder, name, flags | O_NOFOLLOW | O_CLOEXEC, 0640);
+    return files_openat(folder, name, flags | O_NOFOLLOW | O_CLOEXEC, 0640);
 }
 
 static enum atl_code remove_entry(int folder, const char *name, struct atl_error *err)
 {
-    if (unlinkat(folder, name, 0) == 0 || errno == ENOENT)
+    if (files_unlinkat(folder, name, 0) == 0 || errno == ENOENT)
         return ATL_OK;
     return errno == EISDIR ? dir_remove_tree(folder, name, err) : dir_fail(err, "cannot remove", name);
 }
@@ -154,7 +154,7 @@ static enum atl_code start_draft(const struct storage_snapshot *snapshot, int fo
         code = dir_check_space(snapshot->storage, snapshot->folder_copy->total_bytes, err);
     if (code != ATL_OK || snapshot->volume->format != STORAGE_SUBVOL)
         return code;
-    if (mkdirat(folder, names->draft, 0700) < 0)
+    if (files_mkdirat(folder, names->draft, 0700) < 0)
         return dir_fail(err, "cannot create folder", names->draft);
     /* A write through a memory mapping updates the file's times only if the page was clean. */
     return sync_entry(source, snapshot->volume, err);
@@ -162,9 +162,10 @@ static enum atl_code start_draft(const struct storage_snapshot *snapshot, int fo
 
 static enum atl_code write_stamp(int folder, const char *name, time_t started_at, struct atl_error *err)
 {
-    const struct timespec times[] = {{.tv_sec = started_at}, {.tv_sec = started_at}};
-    ATL_CLOSE_AT_EXIT int fd = openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
-    return fd < 0 || futimens(fd, times) < 0 ? dir_fail(err, "cannot write", name) : ATL_OK;
+    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
+    return fd < 0 || files_set_mtime(fd, (struct timespec){.tv_sec = started_at}) < 0
+               ? dir_fail(err, "cannot write", name)
+               : ATL_OK;
 }
 
 static enum atl_code publish_draft(int folder, const struct copy_names *names, struct atl_error *err)
@@ -172,7 +173,8 @@ static enum atl_code publish_draft(int folder, const struct copy_names *names, s
     enum atl_code code = remove_entry(folder, names->stamp, err);
     if (code == ATL_OK)
         code = remove_entry(folder, names->whole, err);
-    if (code == ATL_OK && (renameat(folder, names->draft, folder, names->whole) < 0 || fsync(folder) < 0))
+    if (code == ATL_OK &&
+        (files_renameat(folder, names->draft, folder, names->whole) < 0 || fsync(folder) < 0))
         return dir_fail(err, "cannot rename the snapshot to", names->whole);
     return code;
 }
@@ -187,7 +189,7 @@ static enum atl_code take_copy(const struct storage_snapshot *snapshot, int fold
     enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &source, err);
     if (code != ATL_OK)
         return code;
-    if (!draft && fstatat(folder, names.stamp, &stamp, AT_SYMLINK_NOFOLLOW) == 0)
+    if (!draft && files_stat(folder, names.stamp, &stamp) == 0)
         snapshot->folder_copy->copied_at = stamp.st_mtim.tv_sec;
     else
         code = start_draft(snapshot, folder, source, &names, err);
@@ -296,7 +298,8 @@ enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const 
         code = sync_entry(slot->fd, snapshot->volume, err);
     if (code == ATL_OK)
         code = remove_entry(folder, names.whole, err);
-    if (code == ATL_OK && (renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0))
+    if (code == ATL_OK &&
+        (files_renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0))
         return dir_fail(err, "cannot rename the snapshot to", names.whole);
     return code;
 }

@@ -12,7 +12,7 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
-#include "io/fs.h"
+#include "files/files.h"
 #include "transfer/folder_copy.h"
 
 void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */

@@ -1,55 +1,22 @@
 /* See mounted.h. */
 #include "drivers/mounted.h"
 
-#include <linux/capability.h>
 #include <pthread.h>
-#include <sys/fsuid.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
+#include "files/files.h"
 #include "worker/worker.h"
-
-static _Thread_local bool is_root;
-
-static void become_root(void)
-{
-    if (is_root || geteuid() == 0)
-        return;
-    (void)setfsuid(0); /* after a failure the server refuses the access */
-    is_root = true;
-}
 
 enum atl_code storage_mounted_enter(const struct storage_definition *storage, struct atl_error *err)
 {
     const enum atl_code code = storage_health_read(storage, STORAGE_FRESH, NULL, err);
     if (code == ATL_OK)
-        become_root();
+        files_use_root(true);
     return code;
 }
 
-bool storage_mounted_adopt(int fd)
-{
-    if (fchown(fd, geteuid(), (gid_t)-1) == 0)
-        return true;
-    if (is_root)
-        return false;
-    become_root();
-    const bool is_adopted = fchown(fd, geteuid(), (gid_t)-1) == 0;
-    storage_mounted_leave();
-    return is_adopted;
-}
-
-/* The kernel takes the capabilities for files away from a thread that leaves the file system user 0. */
 void storage_mounted_leave(void)
 {
-    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
-    if (!is_root || syscall(SYS_capget, &header, sets) != 0)
-        return;
-    (void)setfsuid(geteuid());
-    const long result = syscall(SYS_capset, &header, sets);
-    atl_assert(result == 0);
-    is_root = false;
+    files_use_root(false);
 }
 
 static enum atl_code mounted_activate(const struct storage_definition *storage, struct atl_error *err)

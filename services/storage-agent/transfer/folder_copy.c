@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "drivers/dir.h"
+#include "files/client.h"
 
 enum { DEPTH_MAX = 128, ATTRIBUTE_MAX = 1 << 16, FD_PATH_MAX = 32 };
 
@@ -268,6 +269,28 @@ static void keep_node(void *link)
     (void)link; /* it lives in the arena */
 }
 
+static enum atl_code copy_in_helper(struct storage_folder_copy *folder_copy, int from, int to,
+                                    struct atl_error *err)
+{
+    const int fds[] = {from, to};
+    struct files_call call = files_call_of(FILES_COPY, fds, ATL_COUNT(fds));
+    Atoll__Storage__V1__FilesCopy copy = pb_storage_files_copy();
+    if (folder_copy->started_at == 0)
+        folder_copy->started_at = atl_clock_monotonic();
+    pb_storage_files_copy_set_total_bytes(&copy, folder_copy->total_bytes);
+    pb_storage_files_copy_set_limit_bytes_s(&copy, folder_copy->limit_bytes_s);
+    pb_storage_files_copy_set_copied_at(&copy, folder_copy->copied_at);
+    pb_storage_files_copy_set_syncs(&copy, folder_copy->syncs);
+    pb_storage_files_copy_set_done_bytes(&copy, folder_copy->done_bytes);
+    pb_storage_files_copy_set_started_at(&copy, folder_copy->started_at);
+    call.request.copy = &copy;
+    call.cancel = folder_copy->cancel;
+    call.progress = folder_copy->progress;
+    const enum atl_code code = files_ask_for_code(&call, err);
+    folder_copy->done_bytes = call.reply.bytes;
+    return code;
+}
+
 enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
                                   struct atl_error *err)
 {
@@ -276,6 +299,8 @@ enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int f
         return storage_folder_copy_fail(err, NULL);
     if (!S_ISDIR(st.st_mode))
         return storage_folder_copy_data(folder_copy, from, to, err);
+    if (files_need_helper())
+        return copy_in_helper(folder_copy, from, to, err);
     struct tree_op op = {.folder_copy = folder_copy, .device = st.st_dev, .target_root = to};
     op.names = atl_arena_alloc(&op.arena, ATTRIBUTE_MAX);
     op.value = atl_arena_alloc(&op.arena, ATTRIBUTE_MAX);
@@ -312,5 +337,8 @@ uint64_t storage_folder_copy_measure(int fd)
     struct stat st;
     if (fstat(fd, &st) < 0)
         return 0;
+    struct files_call call = files_call_of(FILES_MEASURE, &fd, 1);
+    if (S_ISDIR(st.st_mode) && files_need_helper())
+        return files_ask(&call) ? call.reply.bytes : 0;
     return (uint64_t)st.st_blocks * 512 + (S_ISDIR(st.st_mode) ? measure_folder(fd, st.st_dev, 0) : 0);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "core/volume_chunk.h"
+#include "files/files.h"
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
@@ -37,8 +38,8 @@ bool storage_folder_copy_has_reflinks(int from, int folder)
     struct stat target;
     if (fstat(from, &source) < 0 || fstat(folder, &target) < 0 || source.st_dev != target.st_dev)
         return false;
-    ATL_CLOSE_AT_EXIT int one = openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    ATL_CLOSE_AT_EXIT int other = openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    ATL_CLOSE_AT_EXIT int one = files_openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    ATL_CLOSE_AT_EXIT int other = files_openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     return one >= 0 && other >= 0 && write(one, "x", 1) == 1 && ioctl(other, FICLONE, one) == 0;
 }
 

@@ -168,7 +168,7 @@ static enum atl_code open_source(const struct import_op *import_op, struct stora
         return import_op->source_driver->open(import_op->source_storage, &import_op->source, &copy->source,
                                               err);
     /* Follow links: the caller allows paths only for root, and device paths are often links. */
-    copy->source = open(import_op->request->source, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    copy->source = files_open(import_op->request->source, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (copy->source < 0)
         return atl_fail(err, ATL_E_ABSENT, "source", "cannot open '%s': %s", import_op->request->source,
                         strerror(errno));

@@ -3,15 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/tool_user.h"
-#include "drivers/mounted.h"
-#include "io/process.h"
-#include "pure/arena.h"
+#include "files/client.h"
+#include "files/files.h"
 
 enum { OUTPUT_MAX = 4096, PREFIX_MAX = 8, NOT_FOUND = 127 };
 
@@ -94,13 +94,14 @@ static struct storage_tool_file describe_file(int fd, bool writes)
     struct stat st = {0};
     const bool is_written = writes || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
     /* libvirt may leave a disk to root. The tool does not run as root, so the agent takes the disk back. */
-    if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && storage_mounted_adopt(fd))
+    if (fstat(fd, &st) == 0 && is_written && st.st_uid == 0 && files_adopt(fd))
         (void)fstat(fd, &st); /* SMB accepts a new owner, but ignores it */
     return (struct storage_tool_file){st.st_uid, st.st_gid, st.st_mode, is_written};
 }
 
 /* Puts setpriv before the command. */
-static const char *const *drop_capabilities(const struct storage_run *run, struct atl_arena *arena)
+static const char *const *drop_capabilities(const struct storage_run *run, struct atl_arena *arena,
+                                            bool *ret_is_privileged)
 {
     struct storage_tool_file *files = atl_arena_array(arena, struct storage_tool_file, run->fd_count + 1);
     const char *groups = atl_arena_format(arena, "--groups=%u", getegid());
@@ -110,6 +111,7 @@ static const char *const *drop_capabilities(const struct storage_run *run, struc
     }
     uint32_t uid = 0;
     const enum storage_tool_access access = storage_tool_user(files, run->fd_count, geteuid(), &uid);
+    *ret_is_privileged = access != STORAGE_TOOL_AS_AGENT;
     const char *kept = access == STORAGE_TOOL_OVERRIDING ? "-all,+dac_override" : "-all";
     size_t words = 0;
     while (run->argv[words] != NULL)
@@ -130,24 +132,88 @@ static const char *const *drop_capabilities(const struct storage_run *run, struc
     return argv;
 }
 
-enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
+struct atl_process_options storage_run_options(const struct storage_run *run, struct atl_arena *arena,
+                                               bool *ret_is_privileged)
 {
     static const char *const env[] = {"LC_ALL=C", NULL};
-    struct run_op op = {.run = run, .err = err};
-    struct atl_error cause = {0};
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_process_options options = {
-        .argv = run->keeps_capabilities ? run->argv : drop_capabilities(run, &arena),
+    *ret_is_privileged = run->keeps_capabilities;
+    return (struct atl_process_options){
+        .argv = run->keeps_capabilities ? run->argv : drop_capabilities(run, arena, ret_is_privileged),
         .env = env,
         .pass = run->fds,
         .pass_count = run->fd_count,
-        .stdin_fd = run->filter != NULL ? run->filter->input : 0,
         .timeout = run->timeout,
-        .cancel = run->cancel,
-        .on_output = run->filter != NULL ? on_data : on_messages,
-        .on_errors = on_messages,
-        .merges_errors = run->filter == NULL};
-    enum atl_code code = atl_process_wait(&options, on_end, &op, &cause);
+        .cancel = run->cancel};
+}
+
+const char *storage_run_sibling(const char *name, struct atl_arena *arena)
+{
+    char self[PATH_MAX] = "";
+    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    return atl_arena_format(arena, "%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
+}
+
+static Atoll__Storage__V1__FilesTool *describe_tool(const struct storage_run *run, struct atl_arena *arena)
+{
+    Atoll__Storage__V1__FilesTool *tool = pb_storage_files_tool_new(arena);
+    size_t capacity = 0;
+    for (const char *const *word = run->argv; *word != NULL; word++)
+        pb_storage_files_tool_add_argv(tool, arena, &capacity, atl_pb_borrow(*word));
+    pb_storage_files_tool_set_writes_first(tool, run->writes_first);
+    pb_storage_files_tool_set_keeps_capabilities(tool, run->keeps_capabilities);
+    pb_storage_files_tool_set_timeout(tool, run->timeout);
+    return tool;
+}
+
+static enum atl_code run_in_helper(struct run_op *op, struct atl_arena *arena, struct atl_error *err)
+{
+    const struct storage_run *run = op->run;
+    int output[2] = {-1, -1};
+    int errors[2] = {-1, -1};
+    ATL_CLOSE_AT_EXIT int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const bool has_pipes = nothing >= 0 && pipe2(output, O_CLOEXEC) == 0 && pipe2(errors, O_CLOEXEC) == 0;
+    ATL_CLOSE_AT_EXIT int output_end = output[0];
+    ATL_CLOSE_AT_EXIT int errors_end = errors[0];
+    if (!has_pipes) {
+        atl_close_ptr(&output[1]);
+        return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));
+    }
+    int *fds = atl_arena_array(arena, int, 3 + run->fd_count);
+    fds[0] = run->filter != NULL && run->filter->input > 0 ? run->filter->input : nothing;
+    fds[1] = output[1];
+    fds[2] = run->filter != NULL ? errors[1] : output[1];
+    for (size_t i = 0; i < run->fd_count; i++)
+        fds[3 + i] = run->fds[i];
+    struct files_call call = files_call_of(FILES_RUN, fds, 3 + run->fd_count);
+    call.request.tool = describe_tool(run, arena);
+    call.cancel = run->cancel;
+    call.user = op;
+    call.pipes[0] = (struct files_pipe){output_end, output[1], run->filter != NULL ? on_data : on_messages};
+    call.pipes[1] = (struct files_pipe){errors_end, errors[1], on_messages};
+    const enum atl_code code = files_ask_for_code(&call, err);
+    const struct atl_process_end end = {.exit_status = call.reply.exit_status,
+                                        .signal = call.reply.signal,
+                                        .timed_out = call.reply.timed_out,
+                                        .cancelled = call.reply.cancelled};
+    if (code == ATL_OK)
+        on_end(&end, op);
+    return code;
+}
+
+enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
+{
+    struct run_op op = {.run = run, .err = err};
+    struct atl_error cause = {0};
+    bool is_privileged = false;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_process_options options = storage_run_options(run, &arena, &is_privileged);
+    options.stdin_fd = run->filter != NULL ? run->filter->input : 0;
+    options.on_output = run->filter != NULL ? on_data : on_messages;
+    options.on_errors = on_messages;
+    options.merges_errors = run->filter == NULL;
+    const enum atl_code code = is_privileged && files_need_helper()
+                                   ? run_in_helper(&op, &arena, &cause)
+                                   : atl_process_wait(&options, on_end, &op, &cause);
     if (code != ATL_OK)
         return atl_fail(err, code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code, NULL, "%s", cause.text);
     return op.code;

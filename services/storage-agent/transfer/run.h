@@ -4,7 +4,8 @@
 
 #include <stdatomic.h>
 
-#include "pure/error.h"
+#include "io/process.h"
+#include "pure/arena.h"
 
 /* For a program that reads a file on standard input and writes its result to standard output. */
 struct storage_filter {
@@ -33,5 +34,12 @@ struct storage_run {
  * ATL_E_CANCELLED; ATL_E_DEADLINE; ATL_E_UNAVAILABLE the program is not installed.
  */
 ATL_MUST_CHECK enum atl_code storage_run(const struct storage_run *run, struct atl_error *err);
+
+/* Returns how to start the program, without its standard descriptors. A privileged start needs capabilities.
+ */
+struct atl_process_options storage_run_options(const struct storage_run *run, struct atl_arena *arena,
+                                               bool *ret_is_privileged);
+/* Returns the path of a program in the folder of this one. */
+const char *storage_run_sibling(const char *name, struct atl_arena *arena);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "core/volume_chunk.h"
 #include "drivers/driver.h"
+#include "files/files.h"
 #include "io/loop.h"
 #include "io/wait.h"
 #include "transfer/run.h"
@@ -199,7 +200,7 @@ void storage_source_trust(int fd)
 {
     char mark[MARK_SIZE];
     describe_state(fd, mark);
-    (void)fsetxattr(fd, trust_attribute, mark, strlen(mark), 0); /* without it, imports convert the image */
+    (void)files_set_attribute(fd, trust_attribute, mark); /* without it, imports convert the image */
 }
 
 bool storage_source_is_trusted(int fd)
@@ -214,8 +215,7 @@ static const char origin_attribute[] = "user.atoll.origin";
 
 void storage_source_set_origin(int fd, const char *origin)
 {
-    (void)fsetxattr(fd, origin_attribute, origin, strlen(origin),
-                    0); /* without it, a launch downloads again */
+    (void)files_set_attribute(fd, origin_attribute, origin); /* without it, a launch downloads again */
 }
 
 const char *storage_source_origin(int fd, struct atl_arena *arena)

@@ -9,6 +9,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
 #include "core/lock.h"
+#include "io/descriptors.h"
 #include "io/wait.h"
 #include "pure/worker_error.h"
 #include "worker/lock.h"
@@ -38,15 +39,14 @@ char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, st
     return atl_arena_format(arena, "%s\n", text.data);
 }
 
-/* Waits for a worker that restarts. Returns -1 after a failure. */
-static int connect_worker(void)
+int storage_worker_connect(const char *name, int type)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    ATL_FREE_AT_EXIT char *path = atl_format("%s/storage-worker/worker.sock", storage_driver_run_dir());
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/storage-worker/%s", storage_driver_run_dir(), name);
     struct atl_wait wait = atl_wait_begin(RESTART_TIMEOUT, 50 * ATL_MS);
     (void)atl_copy(address.sun_path, sizeof address.sun_path, path); /* the worker refuses a longer path */
     do {
-        ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
             return ATL_STEAL_FD(fd);
     } while (atl_wait_pause(&wait));
@@ -106,28 +106,13 @@ static enum atl_code read_reply(int fd, atomic_uint *progress, struct atl_arena 
 }
 
 /* The driver gets a copy of `lock`, unless that is -1. */
-static bool send_line(int fd, const char *line, int lock)
-{
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof lock)] = {0};
-    struct iovec part = {.iov_base = atl_pb_borrow(line), .iov_len = strlen(line)};
-    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1};
-    if (lock >= 0) {
-        const struct cmsghdr head = {
-            .cmsg_len = CMSG_LEN(sizeof lock), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-        memcpy(control, &head, sizeof head);
-        memcpy(control + CMSG_LEN(0), &lock, sizeof lock);
-        message.msg_control = control;
-        message.msg_controllen = sizeof control;
-    }
-    return sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)part.iov_len;
-}
-
 static enum atl_code exchange(const char *line, int lock, atomic_uint *progress, struct atl_arena *arena,
                               Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int fd = connect_worker();
+    ATL_CLOSE_AT_EXIT int fd = storage_worker_connect("worker.sock", SOCK_STREAM);
     Atoll__Storage__V1__WorkerReply *reply = NULL;
-    if (fd < 0 || !send_line(fd, line, lock) || shutdown(fd, SHUT_WR) != 0)
+    if (fd < 0 || !atl_descriptors_send(fd, line, strlen(line), &lock, lock >= 0) ||
+        shutdown(fd, SHUT_WR) != 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker is not available");
     const enum atl_code code = read_reply(fd, progress, arena, &reply, err);
     if (code != ATL_OK)

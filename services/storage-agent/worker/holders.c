@@ -152,7 +152,7 @@ enum atl_code storage_holders_open(const struct storage_definition *storage,
     enum atl_code code = activate(storage, volume, &call, &record, err);
     if (code != ATL_OK)
         return code;
-    ATL_CLOSE_AT_EXIT int fd = open(call.reply->path, O_RDONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd = files_open(call.reply->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", call.reply->path, strerror(errno));
     code = add_holder(record, describe_descriptor(fd, &arena), &arena, err);
