@@ -170,7 +170,7 @@ class Storage(unittest.TestCase):
 
     def test_answers_have_the_keys_that_clients_read(self) -> None:
         self.assertEqual(set(self.env.rest.get(self.env.path("storage", "disks", "status"))),
-                         set("active avail content enabled name shared storage total type used".split()))
+                         set("active avail clones content enabled name shared snapshots storage total type used".split()))
         self.assertEqual(set(self.env.rest.get("/storage/disks")), set("content digest path shared storage type".split()))
         self.shell("mkdir -p images/150; cp disk.raw images/150/vm-150-disk-0.raw")
         content = self.env.path("storage", "disks", "content")

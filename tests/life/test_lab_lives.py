@@ -9,6 +9,7 @@ import sys
 from typing import Any, NamedTuple, cast
 
 import support_path  # noqa: F401
+import steps  # noqa: F401  # before deploy/node, which has a module with this name, is in the path
 from model import Life
 from storages import STORAGES, Folders
 from story import tell

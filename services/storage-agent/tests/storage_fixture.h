@@ -34,6 +34,7 @@ struct bench {
     struct atl_bus *compute; /* we call as compute-agent */
     struct atl_bus *cli;
     pid_t store;
+    pid_t worker;
     pid_t agent;
     uint8_t assertion[8192];
     size_t assertion_size;
@@ -49,7 +50,7 @@ static inline pid_t start(struct bench *bench, const char *program, const char *
 {
     char *path = atl_arena_format(&bench->arena, "%s/atoll-%s", ATL_BIN_DIR, program);
     char *log = path_in_fixture(bench, atl_arena_format(&bench->arena, "%s.log", program));
-    static char caps[] = "-all,+chown,+dac_override,+fowner,+fsetid,+setfcap,+setuid,+setgid";
+    static char caps[] = "-all";
     static char user[] = "atoll-storage";
     char *const frame[] = {(char[]){"/usr/bin/setpriv"}, (char[]){"--pdeathsig"}, (char[]){"KILL"}};
     char *const rights[] = {(char[]){"--reuid"},        user,
@@ -103,6 +104,7 @@ static inline void make_folders(struct bench *bench)
         "run",
         "run/bus",
         "run/stream",
+        "run/storage-worker",
         "run/bus/config-store",
         "run/bus/storage-agent",
         "run/bus/config-store/events",
@@ -121,6 +123,15 @@ static inline void make_folders(struct bench *bench)
     };
     for (size_t i = 0; i < ATL_COUNT(folders); i++)
         assert_int_equal(mkdir(path_in_fixture(bench, folders[i]), 0755), 0);
+    /* The sockets that root creates inherit the group. */
+    const struct passwd *agent = getpwnam("atoll-storage");
+    for (size_t i = 0; agent != NULL && i <= ATL_COUNT(folders); i++) {
+        const char *path = i < ATL_COUNT(folders) ? path_in_fixture(bench, folders[i]) : bench->top;
+        if (strstr(path, "/vz") != NULL)
+            continue;
+        assert_int_equal(chown(path, agent->pw_uid, agent->pw_gid), 0);
+        assert_int_equal(chmod(path, 02755), 0);
+    }
 }
 
 static inline struct atl_bus *open_bus(struct bench *bench, const char *service)
@@ -210,6 +221,7 @@ static inline int set_up(void **state)
     make_folders(bench);
     bench->loop = atl_loop_new();
     bench->store = start(bench, "config-store", "state/config-store");
+    bench->worker = start(bench, "storage-worker", "state");
     bench->agent = start(bench, "storage-agent", "state");
     bench->cli = open_bus(bench, "cli");
     bench->compute = open_bus(bench, "compute-agent");
@@ -224,6 +236,7 @@ static inline int tear_down(void **state)
     atl_bus_close(&bench->cli);
     atl_bus_close(&bench->compute);
     end(&bench->agent, SIGTERM);
+    end(&bench->worker, SIGTERM);
     end(&bench->store, SIGTERM);
     atl_loop_free(bench->loop);
     char command[128];

@@ -1,4 +1,5 @@
 atl_unit_test(test_worker_core test_worker_core.c LIBS storage_worker_core)
+atl_unit_test(test_worker_zfs test_worker_zfs.c LIBS storage_worker_core)
 atl_fuzzer(fuzz_worker fuzz_worker.c LIBS storage_worker_core)
 atl_unit_test(test_worker_network test_worker_network.c LIBS storage_worker_core)
 atl_fuzzer(fuzz_worker_network fuzz_worker_network.c LIBS storage_worker_core)

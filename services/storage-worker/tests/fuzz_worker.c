@@ -8,6 +8,8 @@
 #include "core/lvs.h"
 #include "core/mounts.h"
 #include "core/request.h"
+#include "core/subvolume.h"
+#include "core/zfs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -26,5 +28,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct worker_lvs lvs = worker_lvs_read(atl_arena_strdup(&arena, text), &arena);
     if (lvs.count > 0)
         atl_assert(worker_lvs_judge(&lvs, lvs.items, &arena)->used_bytes <= lvs.items->size_bytes);
+    const struct worker_datasets datasets = worker_zfs_read(atl_arena_strdup(&arena, text), &arena);
+    if (datasets.count > 0)
+        (void)worker_zfs_judge(&datasets, datasets.items, text, &arena);
+    struct worker_lio_lun lun;
+    if (worker_lio_find(text, "/a", &arena, &lun))
+        atl_assert(strpbrk(lun.backstore, " \n/") == NULL);
+    (void)worker_subvolume_of(text, &arena);
     return 0;
 }
