@@ -92,7 +92,8 @@ class Devices:
     def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
         store = self.STORAGE
         env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
-        self.case.assertEqual(volumes(store), [f"{store}:{self.NAME.format(name)}" for name in ("cloudinit", "disk-0", "disk-1")])
+        self.case.assertEqual(volumes(store),
+                              [f"{store}:{self.NAME.format(name)}" for name in ("cloudinit", "disk-0", "disk-1")])
         self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
         do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
         do("put", "qemu", 100, "resize", disk="virtio1", size="64M")
@@ -256,7 +257,8 @@ class Btrfs(Devices, unittest.TestCase):
     def test_files_lie_beside_subvolumes(self) -> None:
         do("post", "qemu", vmid=100, memory=32, scsi0="butter:0.001,format=qcow2", scsi1="butter:0.001", start=1)
         do("post", "qemu", 100, "snapshot", snapname="one")
-        self.assertEqual(sorted(os.listdir(f"{btrfs}/images/100")), ["vm-100-disk-0.qcow2", "vm-100-disk-1", "vm-100-disk-1@one"])
+        self.assertEqual(sorted(os.listdir(f"{btrfs}/images/100")),
+                         ["vm-100-disk-0.qcow2", "vm-100-disk-1", "vm-100-disk-1@one"])
         self.assertNotIn('"direct":true', env.run("ps", "-eww", "-o", "args").stdout)
         with self.assertRaisesRegex(ApiError, "not on a btrfs file system"):
             rest.post("/storage", storage="wrong", type="btrfs", path=f"{env.folder}/plain")

@@ -8,11 +8,12 @@ from model import BLOCK, Life
 from story import cluster_with, tell
 from world import CtWorld, VmWorld
 
-MOVES = """write, snapshot sa, write, migrate, write, snapshot sb, write, stop, migrate, rollback sa, start, write, clone, back up,
-replicate, write, snapshot sc, delete sb, write, replicate, write, migrate, write, replicate, rollback sc, start, write, stop,
-migrate, start, write, snapshot sd, write, fail over, rollback sd, start, write, replicate, migrate, rollback sa, start, write"""
-VM = f"start, add disk, {MOVES}, memory se, write, migrate, rollback se, write, fail over, rollback se, restore"
-CONTAINER = f"resize, {MOVES}, delete sa, delete sc, delete sd, stop, move, start, write, snapshot se, migrate, rollback se, start"
+MOVES = """write, snapshot sa, write, migrate, write, snapshot sb, write, stop, migrate, rollback sa, start, write, clone,
+back up, replicate, write, snapshot sc, delete sb, write, replicate, write, migrate, write, replicate, rollback sc, start,
+write, stop, migrate, start, write, snapshot sd, write, fail over, rollback sd, start, write, replicate, migrate,
+rollback sa, start"""
+VM = f"start, add disk, {MOVES}, write, memory se, write, migrate, rollback se, write, fail over, rollback se, restore"
+CONTAINER = f"resize, {MOVES}, delete sa, delete sc, delete sd, stop, move, start, snapshot se, migrate, rollback se, start"
 LINKED = "write, stop, template, start, write, snapshot sa, write, migrate, rollback sa, start, back up, restore"
 
 
@@ -28,7 +29,8 @@ def check_busy_migration(world: VmWorld) -> None:
         if "sending a btrfs stream" in str(log[-1:]):
             world.rest(life).post(world.path(life, "monitor"), command=f'qemu-io -d ua-scsi0 "write -P {next(values)} 8M 64M"')
     world.rest(life).post(world.path(life, "monitor"), command=f'qemu-io -d ua-scsi0 "write -P 255 80M {128 * BLOCK}"')
-    upid = world.begin(life, "post", world.path(life, "migrate"), target="n2", online=1, bwlimit=4096, **{"with-local-disks": 1})
+    upid = world.begin(life, "post", world.path(life, "migrate"), target="n2", online=1, bwlimit=4096,
+                       **{"with-local-disks": 1})
     assert "MiB of changes" in world.finish(life, upid, write), "the guest has not written during the stream"
     with open(f"{world.pool}/n2/one/images/110/vm-110-disk-0/disk.raw", "rb") as disk:
         assert os.pread(disk.fileno(), 64 << 20, 8 << 20) == bytes([next(values) - 1]) * (64 << 20), "a write is lost"

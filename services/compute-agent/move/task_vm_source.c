@@ -76,6 +76,17 @@ static bool keeps_snapshots(const Atoll__Storage__V1__VolumeInfo *info)
     return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 || info->grows_outside);
 }
 
+static void read_info(const struct compute_move_source *source, const Atoll__Storage__V1__VolumeInfo *info,
+                      struct compute_move_volume *volume)
+{
+    volume->has_native_snapshots = keeps_snapshots(info);
+    volume->stream = is_remote(source) ? NULL : info->stream;
+    volume->path = info->path;
+    volume->format = info->format;
+    volume->size_bytes = info->size_bytes;
+    volume->used_bytes = info->has_used_bytes ? info->used_bytes : 0;
+}
+
 static enum atl_code query_volumes(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_move_input *input = &source->input;
@@ -103,12 +114,7 @@ static enum atl_code query_volumes(struct compute_move_source *source, struct at
             return atl_fail(err, ATL_E_STATE, volume->name,
                             "%s: this VM does not own '%s'; delete the entry first", volume->name,
                             volume->volid);
-        volume->has_native_snapshots = keeps_snapshots(info);
-        volume->stream = is_remote(source) ? NULL : info->stream;
-        volume->path = info->path;
-        volume->format = info->format;
-        volume->size_bytes = info->size_bytes;
-        volume->used_bytes = info->has_used_bytes ? info->used_bytes : 0;
+        read_info(source, info, volume);
     }
     return ATL_OK;
 }

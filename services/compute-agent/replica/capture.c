@@ -310,6 +310,19 @@ static enum atl_code find_node(struct capture *capture, struct compute_replica_d
     return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
 }
 
+static enum atl_code open_disk(struct capture *capture, size_t index, struct atl_error *err)
+{
+    struct compute_replica_disk *disk = &capture->sync->disks[index];
+    if (disk->has_streams)
+        return ATL_OK;
+    if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
+        disk->stamp = compute_replica_stamp(capture->sync->guest, disk->path);
+    if (capture->running || disk->writer != COMPUTE_REPLICA_QEMU)
+        return ATL_OK;
+    return open_image(capture, atl_arena_format(&capture->worker->arena, "disk-%zu", index), disk->format,
+                      disk->path, compute_volume_is_linked(disk->volid), err);
+}
+
 /* Finds the node and the bitmap of each disk, and removes obsolete bitmaps. */
 static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
 {
@@ -319,16 +332,8 @@ static enum atl_code open_disks(struct capture *capture, struct atl_error *err)
     enum atl_code code = lock_capture(capture, err);
     if (code == ATL_OK && !capture->running)
         code = compute_qmp_open_daemon(capture->worker, err);
-    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++) {
-        struct compute_replica_disk *disk = &sync->disks[i];
-        if (disk->has_streams)
-            continue;
-        if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
-            disk->stamp = compute_replica_stamp(sync->guest, disk->path);
-        if (!capture->running && disk->writer == COMPUTE_REPLICA_QEMU)
-            code = open_image(capture, atl_arena_format(&capture->worker->arena, "disk-%zu", i), disk->format,
-                              disk->path, compute_volume_is_linked(disk->volid), err);
-    }
+    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+        code = open_disk(capture, i, err);
     if (code == ATL_OK && capture->running)
         code = compute_qmp_query(capture->worker, "query-block", NULL, &devices, err);
     if (code == ATL_OK)

@@ -8,7 +8,7 @@ static void a_report_gives_sizes_origins_and_warnings(void **state)
     (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char report[] =
-        "tank/a\tfilesystem\t-\t0\t96\t900\t100\t1\t-\tyes\t-\t/my pool/a\n"
+        "tank/a\tfilesystem\t-\t0\t96\t900\t100\t1\t-\tno\t-\t/my pool/a\n"
         "tank/a/vm-101-disk-0\tvolume\t1500\t-\t8\t8\t100\t2\ttank/a/base-100-disk-0@__base__\t-\t-\t-\n"
         "tank/a/subvol-102-disk-0\tfilesystem\t-\t500\t8\t8\t100\t3\t-\tno\t-\tnone\n"
         "cut\tshort\n";
