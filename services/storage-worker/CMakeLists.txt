@@ -9,6 +9,7 @@ atl_service(storage-driver drivers/main.c drivers/call.c drivers/plugin.c driver
   drivers/rbd_activate.c drivers/rbd_kernel.c drivers/export.c drivers/iscsi_direct.c drivers/iscsi_kernel.c
   drivers/zfs.c drivers/zfs_pool.c drivers/zfs_iscsi.c drivers/btrfs.c drivers/btrfs_subvolume.c
   LIBS storage_worker_core PkgConfig::JSONC)
+target_sources(atoll-storage-driver PRIVATE drivers/rbd_fence.c)
 if(ATL_SANITIZE) # AddressSanitizer needs the C++ library before librados is loaded
   target_link_options(atoll-storage-driver PRIVATE -Wl,--push-state,--no-as-needed,-l:libstdc++.so.6,--pop-state)
 endif()

@@ -60,7 +60,9 @@ static void on_connection(void *user, unsigned int events)
         return;
     }
     const char *const argv[] = {worker->driver, worker->program->run_dir, worker->program->state_dir, NULL};
-    const struct atl_process_options options = {.argv = argv, .stdin_fd = fd, .stdout_fd = fd};
+    ATL_FREE_AT_EXIT char *node = atl_format("ATOLL_NODE=%s", worker->program->node);
+    const char *const env[] = {node, NULL};
+    const struct atl_process_options options = {.argv = argv, .env = env, .stdin_fd = fd, .stdout_fd = fd};
     struct atl_error error = {0};
     if (atl_process_start(worker->program->loop, &options, on_driver_ended, &worker->drivers[place],
                           &worker->drivers[place], &error) != ATL_OK)

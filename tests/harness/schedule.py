@@ -117,6 +117,7 @@ LONG = {
     "testbed.move_ct": LongTest(180, (*MOVE, COMPUTE + "ct/")),
     "testbed.nemesis": LongTest(80, (CONFIG + "tree/", "common/etcd/", "common/grpc/")),
     "testbed.preconditions": LongTest(25, MOVE),
+    "testbed.rbd": LongTest(150, (STORAGE + "worker/", "services/storage-worker/", *MOVE)),
     "testbed.remote": LongTest(60, (*MOVE, "common/rest/")),
     "testbed.replication": LongTest(205, (COMPUTE + "replica/", BACKUP + "replication/")),
     "testbed.stranded": LongTest(80, (CONFIG + "cluster/",)),

@@ -94,6 +94,11 @@ class Ceph:
             pool["name"] == name and pool["stats"]["max_avail"] for pool in self.ceph("df")["pools"]), 0.5)
         return {"type": "rbd", "pool": name, **self.login()}
 
+    def add_user(self, name: str, monitor: str, osd: str) -> dict[str, str]:
+        """Returns the login of a new user with these capabilities."""
+        keyring = self.run("ceph", "auth", "get-or-create", f"client.{name}", "mon", monitor, "osd", osd)
+        return {"monhost": self.monhost, "username": name, "keyring": keyring}
+
     def add_file_system(self) -> dict[str, str]:
         """Returns the settings of a cephfs storage on it."""
         self.start("mds", "m")

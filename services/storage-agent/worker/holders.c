@@ -15,7 +15,9 @@
 #include <unistd.h>
 
 #include "core/chain.h"
+#include "io/log.h"
 #include "io/process.h"
+#include "worker/lock.h"
 #include "worker/worker.h"
 
 /* A guest that reboots releases and prepares its volumes in any order, so a volume stays for a while. */
@@ -103,6 +105,26 @@ static enum atl_code add_holder(int record, const char *holder, struct atl_arena
     return write_holders(record, text) ? ATL_OK : fail_record(err);
 }
 
+/* The findings of `activate` name the other nodes that have the volume open, as the source of a migration. */
+static enum atl_code fence_old_clients(const struct storage_definition *storage,
+                                       const struct storage_worker_call *activation, struct atl_error *err)
+{
+    for (size_t i = 0; i < activation->reply->n_findings; i++) {
+        struct storage_worker_call call = {
+            .verb = "fence", .volume = activation->volume, .to = activation->reply->findings[i]->name};
+        bool is_fenced = false;
+        enum atl_code code = call.to != NULL ? storage_read_fenced(call.to, &is_fenced, err) : ATL_OK;
+        if (code == ATL_OK && is_fenced)
+            code = storage_worker_call(storage, &call, err);
+        if (code != ATL_OK)
+            return code;
+        if (is_fenced)
+            atl_log(ATL_NOTICE, "client-fenced", "blocklisted the clients of '%s:%s' on the fenced node %s",
+                    storage->id, call.volume, call.to);
+    }
+    return ATL_OK;
+}
+
 /* *ret_record stays locked, so that nobody deactivates the volume before it has its holder. */
 static enum atl_code activate(const struct storage_definition *storage, const struct storage_volume *volume,
                               struct storage_worker_call *call, int *ret_record, struct atl_error *err)
@@ -116,7 +138,9 @@ static enum atl_code activate(const struct storage_definition *storage, const st
     call->verb = "activate";
     call->volume = volume->file;
     call->read_only = volume->base || call->snapshot != NULL;
-    const enum atl_code code = storage_worker_call(storage, call, err);
+    enum atl_code code = storage_worker_call(storage, call, err);
+    if (code == ATL_OK)
+        code = fence_old_clients(storage, call, err);
     if (code != ATL_OK || call->reply->path != NULL || (call->for_qemu && call->reply->network != NULL))
         return code;
     return atl_fail(err, ATL_E_IO, NULL, "the driver of storage '%s' gave no path", storage->id);

@@ -31,4 +31,8 @@ void storage_lock_tidy(const struct storage_definition *storage);
 ATL_MUST_CHECK enum atl_code storage_lock_break(const struct storage_definition *storage, const char *holder,
                                                 struct atl_error *err);
 
+/* Asks whether high availability has fenced the node, and has not seen it since. */
+ATL_MUST_CHECK enum atl_code storage_read_fenced(const char *node, bool *ret_is_fenced,
+                                                 struct atl_error *err);
+
 #endif

@@ -124,3 +124,29 @@ bool worker_monitors_read(const char *json, struct atl_arena *arena, struct work
     *ret_monitors = monitors;
     return true;
 }
+
+/* --- clients --- */
+
+const char *worker_ceph_host(const char *address, struct atl_arena *arena)
+{
+    static const char *const prefixes[] = {"v1:", "v2:", "any:", "[v1:", "[v2:", "[any:"};
+    for (size_t i = 0; i < ATL_COUNT(prefixes); i++)
+        if (strncmp(address, prefixes[i], strlen(prefixes[i])) == 0)
+            address += strlen(prefixes[i]);
+    if (address[0] == '[')
+        return atl_arena_strndup(arena, address + 1, strcspn(address + 1, "]"));
+    return atl_arena_strndup(arena, address, strcspn(address, ":"));
+}
+
+const char *worker_ceph_find_node(const struct worker_ceph_node *nodes, size_t count, const char *host)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(nodes[i].host, host) != 0)
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = nodes[i].name;
+    }
+    return found;
+}

@@ -32,4 +32,15 @@ bool worker_monitors_read(const char *json, struct atl_arena *arena, struct work
 /* True if the text can be one word or one option in a request to the kernel's rbd driver. */
 bool worker_krbd_word_ok(const char *text);
 
+/* Returns the IP address in a client's address, such as "v1:192.0.2.1:0/77", or in the first of a list. */
+const char *worker_ceph_host(const char *address, struct atl_arena *arena);
+
+struct worker_ceph_node {
+    const char *name;
+    const char *host; /* as Ceph sees it */
+};
+
+/* Returns the name of the node at this host. NULL: there is none, or several share it, as behind NAT. */
+const char *worker_ceph_find_node(const struct worker_ceph_node *nodes, size_t count, const char *host);
+
 #endif

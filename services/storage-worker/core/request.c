@@ -28,6 +28,7 @@ static const struct verb {
     {"snapshot", VOLUME | SNAPSHOT | CHANGES},
     {"rollback", VOLUME | SNAPSHOT | CHANGES},
     {"delete-snapshot", VOLUME | SNAPSHOT | CHANGES},
+    {"fence", VOLUME | TO},
     {"wipe", VOLUME | CHANGES},
     {"unprotect", VOLUME | CHANGES},
     {"protect", VOLUME | CHANGES},

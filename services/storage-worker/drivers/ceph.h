@@ -42,6 +42,13 @@ ATL_MUST_CHECK enum atl_code worker_rbd_describe(struct worker_call *call, const
 /* rbd_activate.c */
 worker_verb_fn worker_rbd_activate, worker_rbd_deactivate;
 
+/* rbd_fence.c */
+/* Records this node's address in the image. Adds a finding for each other node that has a client of it. */
+ATL_MUST_CHECK enum atl_code worker_rbd_register(struct worker_call *call, const struct worker_ceph *ceph,
+                                                 struct atl_error *err);
+/* Blocklists the image's clients on the node `to`. */
+worker_verb_fn worker_rbd_fence;
+
 /* rbd_kernel.c: the path of a mapped image is that of its export, and links to the device. */
 /* Loads the module. Errors: ATL_E_IO the kernel has none. */
 worker_verb_fn worker_krbd_load;

@@ -15,6 +15,7 @@ struct worker_call {
     const Atoll__Storage__V1__Config *settings;
     Atoll__Storage__V1__WorkerReply *out;
     struct atl_arena *arena;
+    const char *node;       /* NULL: storage-worker has not started this program */
     const char *run_dir;    /* RUN/storage-worker */
     const char *state_dir;  /* STATE/storage-worker */
     const char *credential; /* NULL: the storage has none */

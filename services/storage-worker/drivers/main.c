@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/socket.h>
@@ -142,6 +143,7 @@ int main(int argc, char **argv)
     struct atl_error error = {0};
     struct worker_call call = {.arena = &arena,
                                .out = pb_storage_worker_reply_new(&arena),
+                               .node = getenv("ATOLL_NODE"),
                                .run_dir = atl_arena_format(&arena, "%s/storage-worker", argv[1]),
                                .state_dir = atl_arena_format(&arena, "%s/storage-worker", argv[2])};
     const enum atl_code code = serve(&call, &error);

@@ -285,4 +285,5 @@ const struct worker_verb worker_rbd[] = {{"status", rbd_status},
                                          {"delete-snapshot", delete_snapshot},
                                          {"protect", protect_image},
                                          {"clone", clone_image},
+                                         {"fence", worker_rbd_fence},
                                          {NULL, NULL}};

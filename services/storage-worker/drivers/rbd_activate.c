@@ -66,6 +66,8 @@ enum atl_code worker_rbd_activate(struct worker_call *call, struct atl_error *er
     enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code == ATL_OK)
         code = worker_rbd_describe(call, &ceph, err);
+    if (code == ATL_OK)
+        code = worker_rbd_register(call, &ceph, err);
     if (code != ATL_OK)
         return code;
     const bool needs_kernel = call->settings->krbd;

@@ -28,5 +28,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct worker_monitors monitors;
     if (worker_monitors_read(text, &arena, &monitors))
         atl_assert(strchr(monitors.addresses, ' ') == NULL);
+    (void)worker_ceph_host(text, &arena);
     return 0;
 }

@@ -42,9 +42,29 @@ static void the_kernel_gets_one_protocol_for_all_monitors(void **state)
     assert_false(monitors.is_v2);
 }
 
+static void a_client_belongs_to_the_only_node_at_its_address(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char *const addresses[][2] = {
+        {"192.0.2.1:0/77", "192.0.2.1"},
+        {"v1:192.0.2.1:0/77", "192.0.2.1"},
+        {"[v2:192.0.2.1:0/77,v1:192.0.2.1:0/77]", "192.0.2.1"},
+        {"[2001:db8::1]:0/77", "2001:db8::1"},
+        {"[v2:[2001:db8::1]:0/77,v1:[2001:db8::1]:0/77]", "2001:db8::1"}};
+    static const struct worker_ceph_node nodes[] = {
+        {"n1", "192.0.2.1"}, {"n2", "192.0.2.10"}, {"n3", "192.0.2.10"}};
+    for (size_t i = 0; i < ATL_COUNT(addresses); i++)
+        assert_string_equal(worker_ceph_host(addresses[i][0], &arena), addresses[i][1]);
+    assert_string_equal(worker_ceph_find_node(nodes, ATL_COUNT(nodes), "192.0.2.1"), "n1");
+    assert_null(worker_ceph_find_node(nodes, ATL_COUNT(nodes), "192.0.2.10"));
+    assert_null(worker_ceph_find_node(nodes, ATL_COUNT(nodes), "192.0.2.2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_client_belongs_to_the_only_node_at_its_address),
         cmocka_unit_test(a_discovery_yields_no_options),
         cmocka_unit_test(a_lun_has_the_id_that_udev_gives_it),
         cmocka_unit_test(the_kernel_gets_one_protocol_for_all_monitors),
