@@ -41,6 +41,16 @@ void worker_send(const Atoll__Storage__V1__WorkerReply *reply)
     (void)pthread_mutex_unlock(&output_lock);
 }
 
+void worker_restart_progress(void)
+{
+    if (atomic_load(&expected_until) != 0)
+        worker_expect(0);
+    (void)pthread_mutex_lock(&output_lock);
+    has_replied = false;
+    reported_share = 0;
+    (void)pthread_mutex_unlock(&output_lock);
+}
+
 void worker_progress(double share)
 {
     Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();

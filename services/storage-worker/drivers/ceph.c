@@ -3,14 +3,25 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "core/keyring.h"
 #include "io/fs.h"
+#include "io/loop.h"
 
 #define OWN_CONF "/etc/ceph/ceph.conf"
+/* Only a new connection notices a revoked key or a changed ceph.conf. */
+#define CONNECTION_LIFE ATL_MINUTE
 enum { KEYRING_MAX_BYTES = 64 << 10 };
+
+static struct {
+    char *login; /* user, monitors and key */
+    rados_t cluster;
+    rados_ioctx_t io; /* of the last request */
+    atl_ns reusable_until;
+} kept;
 
 static const char *list_monitors(const struct worker_call *call)
 {
@@ -77,7 +88,7 @@ static int configure(const struct worker_ceph *ceph)
     return result;
 }
 
-static enum atl_code fail_connection(const struct worker_ceph *ceph, int result, struct atl_error *err)
+enum atl_code worker_ceph_fail(const struct worker_ceph *ceph, int result, struct atl_error *err)
 {
     if (result == -ETIMEDOUT)
         return atl_fail(err, ATL_E_IO, "monhost", "no Ceph monitor answers");
@@ -87,29 +98,66 @@ static enum atl_code fail_connection(const struct worker_ceph *ceph, int result,
     return atl_fail(err, ATL_E_IO, NULL, "cannot connect to Ceph: %s", strerror(-result));
 }
 
-enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
-                                  struct atl_error *err)
+static void disconnect(void)
 {
-    const enum atl_code code = worker_ceph_describe(call, ret_ceph, err);
-    if (code != ATL_OK)
-        return code;
-    worker_expect(30 * ATL_SECOND);
+    if (kept.cluster != NULL)
+        RADOS(shutdown)(ATL_STEAL(kept.cluster));
+    free(ATL_STEAL(kept.login));
+}
+
+static enum atl_code connect_cluster(struct worker_ceph *ceph, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *login =
+        atl_format("%s\n%s\n%s", ceph->user, ceph->monitors != NULL ? ceph->monitors : "",
+                   ceph->key != NULL ? ceph->key : "");
+    if (kept.io != NULL)
+        RADOS(ioctx_destroy)(ATL_STEAL(kept.io));
+    ceph->cluster = kept.cluster;
+    if (kept.login != NULL && strcmp(kept.login, login) == 0)
+        return ATL_OK;
+    disconnect();
     if (dlopen(WORKER_LIBRBD, RTLD_LAZY) == NULL)
         return atl_fail(err, ATL_E_IO, NULL,
                         "this node lacks librbd; install the Debian package qemu-block-extra");
-    int result = RADOS(create)(&ret_ceph->cluster, ret_ceph->user);
+    int result = RADOS(create)(&ceph->cluster, ceph->user);
     if (result == 0)
-        result = configure(ret_ceph);
+        result = configure(ceph);
     if (result == 0)
-        result = RADOS(connect)(ret_ceph->cluster);
+        result = RADOS(connect)(ceph->cluster);
     if (result != 0)
-        return fail_connection(ret_ceph, result, err);
-    result = RADOS(ioctx_create)(ret_ceph->cluster, ret_ceph->pool, &ret_ceph->io);
+        return worker_ceph_fail(ceph, result, err);
+    kept.cluster = ceph->cluster;
+    kept.login = ATL_STEAL(login);
+    kept.reusable_until = atl_clock_monotonic() + CONNECTION_LIFE;
+    return ATL_OK;
+}
+
+enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
+                                  struct atl_error *err)
+{
+    worker_expect(30 * ATL_SECOND);
+    enum atl_code code = worker_ceph_describe(call, ret_ceph, err);
+    if (code == ATL_OK)
+        code = connect_cluster(ret_ceph, err);
+    if (code != ATL_OK)
+        return code;
+    const int result = RADOS(ioctx_create)(ret_ceph->cluster, ret_ceph->pool, &ret_ceph->io);
     if (result != 0)
         return atl_fail(err, ATL_E_IO, "pool", "cannot open the Ceph pool '%s': %s", ret_ceph->pool,
                         result == -ENOENT ? "it does not exist" : strerror(-result));
+    kept.io = ret_ceph->io;
     RADOS(ioctx_set_namespace)(ret_ceph->io, call->settings->namespace_);
     return ATL_OK;
+}
+
+bool worker_ceph_is_reusable(void)
+{
+    return kept.cluster != NULL && atl_clock_monotonic() < kept.reusable_until;
+}
+
+void worker_ceph_retire(void)
+{
+    kept.reusable_until = 0;
 }
 
 enum atl_code worker_rbd_check(const struct worker_call *call, int result, const char *what,

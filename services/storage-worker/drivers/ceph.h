@@ -25,9 +25,17 @@ struct worker_ceph {
 /* Reads the storage's settings. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code worker_ceph_describe(struct worker_call *call, struct worker_ceph *ret_ceph,
                                                   struct atl_error *err);
-/* Also opens the storage's pool and namespace. The connection ends with the program. Errors: ATL_E_IO. */
+/* Also opens the storage's pool and namespace. Reuses the last connection if it can. Errors: ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
                                                  struct atl_error *err);
+
+/* True if the program has a connection that may serve another request. */
+bool worker_ceph_is_reusable(void);
+/* The connection ends after this request. */
+void worker_ceph_retire(void);
+/* Converts a failed request to the monitors. */
+ATL_MUST_CHECK enum atl_code worker_ceph_fail(const struct worker_ceph *ceph, int result,
+                                              struct atl_error *err);
 
 /* Converts a result of librbd about the request's volume. `what` is a verb: "rename". */
 ATL_MUST_CHECK enum atl_code worker_rbd_check(const struct worker_call *call, int result, const char *what,

@@ -1,5 +1,5 @@
 /*
- * The drivers of atoll-storage-driver. The program serves one request and exits, so a driver may block.
+ * The drivers of atoll-storage-driver. The program serves one request at a time, so a driver may block.
  * docs/reference/storage-plugins.md describes the verbs; a built-in driver keeps the same rules as a plugin.
  */
 #ifndef WORKER_DRIVERS_DRIVER_H
@@ -43,6 +43,8 @@ worker_verb_fn worker_call_plugin;
 /* --- call.c --- */
 
 void worker_send(const Atoll__Storage__V1__WorkerReply *reply);
+/* Call it before each further request. */
+void worker_restart_progress(void);
 /* Reports a share from 0 to 1. The agent gives up on a driver that is silent for ten seconds. */
 void worker_progress(double share);
 /* Keeps the agent waiting for at most this time. For a step that has a time limit of its own. */

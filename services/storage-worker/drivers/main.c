@@ -1,4 +1,4 @@
-/* atoll-storage-driver RUN STATE: serves the request on its standard input. */
+/* atoll-storage-driver RUN STATE: serves the request on its standard input, and for RBD further ones. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "core/request.h"
+#include "drivers/ceph.h"
 #include "drivers/driver.h"
 #include "io/fs.h"
 #include "io/wait.h"
 #include "pure/worker_error.h"
+#include "reuse.h"
 
-enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30 };
+enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30, IDLE_MS = 20000 };
 #define STATUS_LOCK_TIMEOUT (8 * ATL_SECOND)
 #define VOLUME_LOCK_TIMEOUT (30 * ATL_SECOND)
 
@@ -132,6 +134,39 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     return is_alone ? run_locked(call, fn, err) : fn(call, err);
 }
 
+/* Returns true if the program has offered to serve another request. */
+static bool answer_request(const char *run_dir, const char *state_dir)
+{
+    struct atl_arena arena = {0};
+    struct atl_error error = {0};
+    struct worker_call call = {.arena = &arena,
+                               .out = pb_storage_worker_reply_new(&arena),
+                               .node = getenv("ATOLL_NODE"),
+                               .run_dir = atl_arena_format(&arena, "%s/storage-worker", run_dir),
+                               .state_dir = atl_arena_format(&arena, "%s/storage-worker", state_dir)};
+    const enum atl_code code = serve(&call, &error);
+    if (code != ATL_OK) {
+        call.out = pb_storage_worker_reply_new(&arena);
+        pb_storage_worker_reply_set_error(call.out, atl_worker_error_to_text(code));
+        call.out->message = error.text;
+    }
+    /* The offer comes before the reply, because the agent may send its next request at once. */
+    const bool stays = (code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_EXISTS) && call.lock == 0 &&
+                       getenv(WORKER_REUSE_VARIABLE) != NULL && worker_ceph_is_reusable() &&
+                       worker_reuse_offer(WORKER_REUSE_FD);
+    worker_send(call.out);
+    if (stays) /* after a failure, librados may still use this memory */
+        atl_arena_done(&arena);
+    return stays;
+}
+
+/* Takes the descriptor as the standard input and output. */
+static bool use_connection(int fd)
+{
+    ATL_CLOSE_AT_EXIT int taken = fd;
+    return taken >= 0 && dup2(taken, STDIN_FILENO) >= 0 && dup2(taken, STDOUT_FILENO) >= 0;
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -139,19 +174,11 @@ int main(int argc, char **argv)
         return 2;
     }
     (void)signal(SIGPIPE, SIG_IGN);
-    struct atl_arena arena = {0};
-    struct atl_error error = {0};
-    struct worker_call call = {.arena = &arena,
-                               .out = pb_storage_worker_reply_new(&arena),
-                               .node = getenv("ATOLL_NODE"),
-                               .run_dir = atl_arena_format(&arena, "%s/storage-worker", argv[1]),
-                               .state_dir = atl_arena_format(&arena, "%s/storage-worker", argv[2])};
-    const enum atl_code code = serve(&call, &error);
-    if (code != ATL_OK) {
-        call.out = pb_storage_worker_reply_new(&arena);
-        pb_storage_worker_reply_set_error(call.out, atl_worker_error_to_text(code));
-        call.out->message = error.text;
+    while (answer_request(argv[1], argv[2])) {
+        (void)shutdown(STDOUT_FILENO, SHUT_RDWR); /* the peer may have closed it already */
+        if (!use_connection(worker_reuse_wait(WORKER_REUSE_FD, IDLE_MS)))
+            break;
+        worker_restart_progress();
     }
-    worker_send(call.out);
     _exit(0); /* the threads of librados may still run */
 }

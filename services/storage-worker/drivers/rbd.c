@@ -18,14 +18,15 @@ static uint64_t number_at(struct json_object *object, const char *key)
     return json_object_get_uint64(json_object_object_get(object, key));
 }
 
-/* A pool is missing in the report until the manager has seen it. */
-static bool read_pool_usage(const struct worker_ceph *ceph, Atoll__Storage__V1__WorkerStatus *status)
+/* Returns -ENOENT until the manager has seen the pool, and after its deletion. */
+static int read_pool_usage(const struct worker_ceph *ceph, Atoll__Storage__V1__WorkerStatus *status)
 {
     const char *command[] = {"{\"prefix\":\"df\",\"format\":\"json\"}"};
     char *report = NULL;
     size_t size = 0;
-    if (RADOS(mon_command)(ceph->cluster, command, 1, NULL, 0, &report, &size, NULL, NULL) != 0)
-        return false;
+    const int result = RADOS(mon_command)(ceph->cluster, command, 1, NULL, 0, &report, &size, NULL, NULL);
+    if (result != 0)
+        return result;
     struct json_tokener *tokener = json_tokener_new();
     struct json_object *root = json_tokener_parse_ex(tokener, report, (int)size);
     struct json_object *pools = json_object_object_get(root, "pools");
@@ -43,7 +44,7 @@ static bool read_pool_usage(const struct worker_ceph *ceph, Atoll__Storage__V1__
     json_object_put(root);
     json_tokener_free(tokener);
     RADOS(buffer_free)(report);
-    return status->used_bytes + status->avail_bytes > 0;
+    return status->used_bytes + status->avail_bytes > 0 ? 0 : -ENOENT;
 }
 
 static enum atl_code check_namespace(const struct worker_call *call, const struct worker_ceph *ceph,
@@ -73,7 +74,12 @@ static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
         ceph.pool = call->settings->data_pool;
     if (RADOS(pool_lookup)(ceph.cluster, ceph.pool) < 0)
         return atl_fail(err, ATL_E_IO, "data-pool", "the Ceph pool '%s' does not exist", ceph.pool);
-    if (!read_pool_usage(&ceph, status) && RADOS(cluster_stat)(ceph.cluster, &whole) == 0)
+    const int result = read_pool_usage(&ceph, status);
+    if (result == -ETIMEDOUT)
+        return worker_ceph_fail(&ceph, result, err);
+    if (result != 0) /* this connection may still know a deleted pool */
+        worker_ceph_retire();
+    if (result != 0 && RADOS(cluster_stat)(ceph.cluster, &whole) == 0)
         pb_storage_worker_status_set_avail_bytes(status, whole.kb_avail << 10);
     pb_storage_worker_status_set_total_bytes(status, status->used_bytes + status->avail_bytes);
     pb_storage_worker_status_set_zeroed(status, true);
@@ -101,14 +107,19 @@ static rbd_image_options_t new_options(const struct worker_call *call)
     return options;
 }
 
+static void free_options(rbd_image_options_t *options)
+{
+    RBD(image_options_destroy)(*options);
+}
+
 static enum atl_code create_image(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
     const enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code != ATL_OK)
         return code;
-    return worker_rbd_check(call,
-                            RBD(create4)(ceph.io, call->in->volume, call->in->size_bytes, new_options(call)),
+    ATL_CLEANUP(free_options) rbd_image_options_t options = new_options(call);
+    return worker_rbd_check(call, RBD(create4)(ceph.io, call->in->volume, call->in->size_bytes, options),
                             "create", err);
 }
 
@@ -118,9 +129,10 @@ static enum atl_code clone_image(struct worker_call *call, struct atl_error *err
     const enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code != ATL_OK)
         return code;
+    ATL_CLEANUP(free_options) rbd_image_options_t options = new_options(call);
     return worker_rbd_check(
-        call, RBD(clone3)(ceph.io, call->in->volume, BASE_SNAPSHOT, ceph.io, call->in->to, new_options(call)),
-        "clone", err);
+        call, RBD(clone3)(ceph.io, call->in->volume, BASE_SNAPSHOT, ceph.io, call->in->to, options), "clone",
+        err);
 }
 
 static enum atl_code rename_image(struct worker_call *call, struct atl_error *err)
@@ -192,6 +204,8 @@ static int purge_snapshots(const struct worker_call *call, rbd_image_t image)
     const int count = result == 0 ? RBD(snap_list)(image, snapshots, &capacity) : result;
     for (int i = 0; result == 0 && i < count; i++)
         result = drop_snapshot(image, snapshots[i].name);
+    if (count >= 0)
+        RBD(snap_list_end)(snapshots);
     return count < 0 ? count : result;
 }
 

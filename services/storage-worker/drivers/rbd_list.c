@@ -22,8 +22,11 @@ static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, con
     volume->path = worker_export_path(call, name, NULL);
     if (RBD(get_create_timestamp)(image, &created) == 0)
         pb_storage_worker_volume_set_ctime(volume, created.tv_sec);
-    if (RBD(get_parent)(image, &parent, &parent_snapshot) == 0)
-        volume->parent = parent.image_name;
+    if (RBD(get_parent)(image, &parent, &parent_snapshot) != 0)
+        return volume;
+    volume->parent = atl_arena_strdup(call->arena, parent.image_name);
+    RBD(linked_image_spec_cleanup)(&parent);
+    RBD(snap_spec_cleanup)(&parent_snapshot);
     return volume;
 }
 
@@ -101,7 +104,7 @@ static int add_header(const struct listing *listing, const rbd_image_spec_t *spe
         return add_opened(call, listing->ceph, spec);
     Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, spec->name, header.size_bytes);
     volume->path = worker_export_path(call, spec->name, NULL);
-    volume->parent = parent != NULL ? parent->name : NULL;
+    volume->parent = parent != NULL ? atl_arena_strdup(call->arena, parent->name) : NULL;
     pb_storage_worker_volume_set_ctime(volume, header.ctime);
     return 0;
 }
@@ -152,6 +155,7 @@ enum atl_code worker_rbd_list(struct worker_call *call, struct atl_error *err)
     }
     if (result < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot list the pool '%s': %s", ceph.pool, strerror(-result));
+    RBD(image_spec_list_cleanup)(listing.specs, listing.count);
     return ATL_OK;
 }
 
@@ -165,6 +169,8 @@ static int add_snapshots(struct worker_call *call, rbd_image_t image,
     for (int i = 0; i < count; i++)
         if (snapshots[i].name[0] != '_') /* __base__ */
             volume->snapshots[volume->n_snapshots++] = atl_arena_strdup(call->arena, snapshots[i].name);
+    if (count >= 0)
+        RBD(snap_list_end)(snapshots);
     return count;
 }
 
