@@ -65,6 +65,22 @@ bool worker_rbd_header_read(struct worker_rbd_header *header, const char *key, c
     return size == 8;
 }
 
+char *worker_rbd_text_read(const uint8_t *value, size_t size, struct atl_arena *arena)
+{
+    return read_text(&(struct reader){.at = value, .left = size}, arena);
+}
+
+/* The snapshots of groups and mirrors begin with a dot. A deleted one with clones is named by a UUID. */
+char *worker_rbd_snapshot_read(const uint8_t *value, size_t size, struct atl_arena *arena)
+{
+    enum { UUID_LENGTH = 36 };
+    struct reader reader = {.at = value, .left = size};
+    (void)read_number(&reader, 6); /* two versions and the length */
+    (void)read_number(&reader, 8); /* the id */
+    char *name = read_text(&reader, arena);
+    return name == NULL || name[0] == '.' || name[0] == '\0' || strlen(name) == UUID_LENGTH ? NULL : name;
+}
+
 /* --- monitors --- */
 
 bool worker_krbd_word_ok(const char *text)

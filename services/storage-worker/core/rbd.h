@@ -20,6 +20,11 @@ extern const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS];
 bool worker_rbd_header_read(struct worker_rbd_header *header, const char *key, const uint8_t *value,
                             size_t size, struct atl_arena *arena);
 
+/* Reads a text, such as the content of the object rbd_id.NAME. Returns NULL if it is cut. */
+char *worker_rbd_text_read(const uint8_t *value, size_t size, struct atl_arena *arena);
+/* Reads the name in a value snapshot_ID of a header. Returns NULL if Ceph may have made it for itself. */
+char *worker_rbd_snapshot_read(const uint8_t *value, size_t size, struct atl_arena *arena);
+
 struct worker_monitors {
     const char *fsid;
     const char *addresses; /* IP:PORT, divided by commas */

@@ -217,8 +217,12 @@ static enum atl_code remove_image(struct worker_call *call, struct atl_error *er
         code = worker_ceph_connect(call, &ceph, err);
     if (code != ATL_OK)
         return code;
-    int result = with_image(call, &ceph, purge_snapshots);
-    if (result == 0 || result == -ENOENT) /* an interrupted removal leaves a name that cannot be opened */
+    worker_expect(2 * ATL_MINUTE);
+    int result = RBD(remove_with_progress)(ceph.io, call->in->volume, on_progress, NULL);
+    if (result != -ENOTEMPTY && result != -EBUSY) /* most images have no snapshot and no client */
+        return worker_rbd_check(call, result, "remove", err);
+    result = with_image(call, &ceph, purge_snapshots);
+    if (result == 0)
         result = RBD(remove_with_progress)(ceph.io, call->in->volume, on_progress, NULL);
     return worker_rbd_check(call, result, "remove", err);
 }

@@ -7,7 +7,7 @@
 #include "drivers/ceph.h"
 #include "drivers/export.h"
 
-enum { WINDOW = 256, SNAPSHOTS_MAX = 4096 };
+enum { WINDOW = 256, HEADER_KEYS_MAX = 256, SNAPSHOTS_MAX = 4096 };
 
 static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, const char *name,
                                                    rbd_image_t image)
@@ -125,6 +125,95 @@ static int add_images(const struct listing *listing, const char *owner)
     return result;
 }
 
+/* --- one image from its objects. These functions return false or NULL if librbd must read it. --- */
+
+static const char *read_image_id(const struct worker_call *call, const struct worker_ceph *ceph)
+{
+    char value[256];
+    const int size = RADOS(read)(ceph->io, atl_arena_format(call->arena, "rbd_id.%s", call->in->volume),
+                                 value, sizeof value, 0);
+    return size > 0 ? worker_rbd_text_read((const uint8_t *)value, (size_t)size, call->arena) : NULL;
+}
+
+static char *read_image_name(const struct worker_call *call, const struct worker_ceph *ceph, const char *id)
+{
+    const char *const keys[] = {atl_arena_format(call->arena, "id_%s", id)};
+    struct header_op op = {.read = RADOS(create_read_op)()};
+    char *key = NULL;
+    char *value = NULL;
+    size_t size = 0;
+    RADOS(read_op_omap_get_vals_by_keys)(op.read, keys, 1, &op.values, &op.result);
+    const bool is_found = RADOS(read_op_operate)(op.read, ceph->io, "rbd_directory", 0) == 0 &&
+                          op.result >= 0 &&
+                          RADOS(omap_get_next2)(op.values, &key, &value, NULL, &size) == 0 && key != NULL;
+    char *name = is_found ? worker_rbd_text_read((const uint8_t *)value, size, call->arena) : NULL;
+    RADOS(omap_get_end)(op.values);
+    RADOS(release_read_op)(op.read);
+    return name;
+}
+
+struct whole_header {
+    struct worker_rbd_header header;
+    char *snapshots[HEADER_KEYS_MAX]; /* in the order of their keys, which is that of their ids */
+    size_t snapshot_count;
+};
+
+static bool add_value(struct whole_header *whole, const char *key, const uint8_t *value, size_t size,
+                      struct atl_arena *arena)
+{
+    for (size_t i = 0; i < WORKER_RBD_HEADER_KEYS; i++)
+        if (strcmp(key, worker_rbd_header_keys[i]) == 0)
+            return worker_rbd_header_read(&whole->header, key, value, size, arena);
+    if (strncmp(key, "snapshot_", strlen("snapshot_")) != 0)
+        return strcmp(key, "migration") != 0;
+    char *name = worker_rbd_snapshot_read(value, size, arena);
+    if (name == NULL || whole->snapshot_count == HEADER_KEYS_MAX)
+        return false;
+    if (name[0] != '_') /* __base__ */
+        whole->snapshots[whole->snapshot_count++] = name;
+    return true;
+}
+
+static bool read_whole_header(const struct worker_call *call, const struct worker_ceph *ceph, const char *id,
+                              struct whole_header *whole)
+{
+    struct header_op op = {.read = RADOS(create_read_op)()};
+    unsigned char has_more = 0;
+    char *key = NULL;
+    char *value = NULL;
+    size_t size = 0;
+    RADOS(read_op_omap_get_vals2)(op.read, "", "", HEADER_KEYS_MAX, &op.values, &has_more, &op.result);
+    bool is_good = RADOS(read_op_operate)(op.read, ceph->io,
+                                          atl_arena_format(call->arena, "rbd_header.%s", id), 0) == 0 &&
+                   op.result >= 0 && !has_more;
+    while (is_good && RADOS(omap_get_next2)(op.values, &key, &value, NULL, &size) == 0 && key != NULL)
+        is_good = add_value(whole, key, (const uint8_t *)value, size, call->arena);
+    RADOS(omap_get_end)(op.values);
+    RADOS(release_read_op)(op.read);
+    return is_good && whole->header.has_size;
+}
+
+static bool describe_from_header(struct worker_call *call, const struct worker_ceph *ceph)
+{
+    struct whole_header *whole = atl_arena_new(call->arena, struct whole_header);
+    const struct worker_rbd_header *header = &whole->header;
+    const char *id = read_image_id(call, ceph);
+    if (id == NULL || !read_whole_header(call, ceph, id, whole))
+        return false;
+    const bool has_near_parent =
+        header->parent_id != NULL && header->parent_pool == RADOS(ioctx_get_id)(ceph->io);
+    char *parent = has_near_parent ? read_image_name(call, ceph, header->parent_id) : NULL;
+    if (header->parent_id != NULL && parent == NULL)
+        return false;
+    Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, call->in->volume, header->size_bytes);
+    volume->path = worker_export_path(call, call->in->volume, NULL);
+    volume->parent = parent;
+    volume->snapshots = whole->snapshots;
+    volume->n_snapshots = whole->snapshot_count;
+    pb_storage_worker_volume_set_ctime(volume, header->ctime);
+    return true;
+}
+
 /* --- the verbs --- */
 
 static int read_names(struct worker_call *call, const struct worker_ceph *ceph, rbd_image_spec_t **ret_specs,
@@ -191,5 +280,7 @@ enum atl_code worker_rbd_inspect(struct worker_call *call, struct atl_error *err
 {
     struct worker_ceph ceph;
     const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    return code == ATL_OK ? worker_rbd_describe(call, &ceph, err) : code;
+    if (code != ATL_OK || (call->in->snapshot == NULL && describe_from_header(call, &ceph)))
+        return code;
+    return worker_rbd_describe(call, &ceph, err);
 }

@@ -28,6 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct worker_monitors monitors;
     if (worker_monitors_read(text, &arena, &monitors))
         atl_assert(strchr(monitors.addresses, ' ') == NULL);
+    (void)worker_rbd_text_read(data, size, &arena);
+    (void)worker_rbd_snapshot_read(data, size, &arena);
     (void)worker_ceph_host(text, &arena);
     return 0;
 }

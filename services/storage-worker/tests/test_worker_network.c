@@ -42,6 +42,23 @@ static void the_kernel_gets_one_protocol_for_all_monitors(void **state)
     assert_false(monitors.is_v2);
 }
 
+static void only_plain_snapshots_are_read_from_a_header(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+#define SNAPSHOT(rest)                                                                                       \
+    "\10\10\100\0\0\0"                                                                                       \
+    "\4\0\0\0\0\0\0\0" rest
+    static const uint8_t plain[] = SNAPSHOT("\3\0\0\0one\0\0\0\100");
+    static const uint8_t mirror[] = SNAPSHOT("\7\0\0\0.mirror");
+    static const uint8_t deleted[] = SNAPSHOT("\44\0\0\0abcdef01-2345-6789-abcd-ef0123456789");
+    assert_string_equal(worker_rbd_snapshot_read(plain, sizeof plain, &arena), "one");
+    for (size_t size = 0; size < 21; size++)
+        assert_null(worker_rbd_snapshot_read(plain, size, &arena));
+    assert_null(worker_rbd_snapshot_read(mirror, sizeof mirror, &arena));
+    assert_null(worker_rbd_snapshot_read(deleted, sizeof deleted, &arena));
+}
+
 static void a_client_belongs_to_the_only_node_at_its_address(void **state)
 {
     (void)state;
@@ -64,6 +81,7 @@ static void a_client_belongs_to_the_only_node_at_its_address(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_plain_snapshots_are_read_from_a_header),
         cmocka_unit_test(a_client_belongs_to_the_only_node_at_its_address),
         cmocka_unit_test(a_discovery_yields_no_options),
         cmocka_unit_test(a_lun_has_the_id_that_udev_gives_it),
