@@ -13,21 +13,38 @@ from support.ceph import Ceph
 from support.node import NodeEnv
 from support.wait import wait_for
 
-ROUNDS = 7
+ROUNDS = 15
 MAKE_IMAGES = """import concurrent.futures, sys, rados, rbd
 with rados.Rados(conffile="") as cluster, cluster.open_ioctx("many") as pool:
     with concurrent.futures.ThreadPoolExecutor(8) as threads:
         list(threads.map(lambda n: rbd.RBD().create(pool, f"vm-{1000 + n}-disk-0", 1 << 30), range(int(sys.argv[1]))))
 """
+# The least that an operation can take: the calls of librbd on an open connection.
+TIME_LIBRBD = """import statistics, sys, time, rados, rbd
+def snapshot(n):
+    with rbd.Image(pool, "peer") as image:
+        image.create_snap(f"bare{n}")
+actions = {"create": lambda n: rbd.RBD().create(pool, f"bare{n}", 1 << 30), "snapshot": snapshot,
+           "clone": lambda n: rbd.RBD().clone(pool, "base-101-disk-0", "__base__", pool, f"bare-clone{n}"),
+           "delete": lambda n: rbd.RBD().remove(pool, f"bare{n}")}
+with rados.Rados(conffile="") as cluster, cluster.open_ioctx("vms") as pool:
+    times = []
+    for number in range(int(sys.argv[2])):
+        began = time.perf_counter()
+        actions[sys.argv[1]](number)
+        times.append(time.perf_counter() - began)
+print(statistics.median(times) * 1000)
+"""
+
+
+def time_ms(action: Callable[[int], Any], number: int) -> float:
+    began = time.perf_counter()
+    action(number)
+    return (time.perf_counter() - began) * 1000
 
 
 def median_ms(action: Callable[[int], Any]) -> float:
-    times = []
-    for number in range(ROUNDS):
-        began = time.perf_counter()
-        action(number)
-        times.append((time.perf_counter() - began) * 1000)
-    return median(times)
+    return median(time_ms(action, number) for number in range(ROUNDS))
 
 
 class Bench:
@@ -40,9 +57,13 @@ class Bench:
         return self.client.wait(self.env.name, answer) if str(answer).startswith("UPID:") else answer
 
     def compare(self, name: str, method: str, path: Callable[[int], str], peer: Callable[[int], str]) -> None:
+        """The two take turns, so that a change of the machine's load hits both."""
         self.client.renew()
-        ours = median_ms(lambda number: self.call(method, path(number)))
-        theirs = median_ms(lambda number: self.ceph.run("rbd", *peer(number).split()))
+        pairs = [(time_ms(lambda n: self.call(method, path(n)), number),
+                  time_ms(lambda n: self.ceph.run("rbd", *peer(n).split()), number)) for number in range(ROUNDS)]
+        ours, theirs = (median(times) for times in zip(*pairs))
+        least = float(self.ceph.run("/usr/bin/python3", "-c", TIME_LIBRBD, name, str(ROUNDS)))
+        report(f"RBD {name}: librbd alone", least, "ms")
         report(f"RBD {name}: Atoll", ours, "ms")
         report(f"RBD {name}: rbd", theirs, "ms")
         report(f"RBD {name}: ratio", ours / theirs, "x", 0.5)
