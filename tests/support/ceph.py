@@ -1,4 +1,4 @@
-"""A real Ceph cluster with one monitor and one OSD in memory. It starts in a few seconds."""
+"""A real Ceph cluster with one monitor, and OSDs in memory. It starts in a few seconds."""
 import json
 import os
 import shutil
@@ -28,6 +28,8 @@ osd_pool_default_pg_num = 8
 osd_pool_default_pg_autoscale_mode = off
 osd_crush_chooseleaf_type = 0
 mon_data_avail_crit = 0
+mon_allow_pool_delete = true
+mon_debug_no_require_bluestore_for_ec_overwrites = true
 paxos_propose_interval = 0.05
 paxos_min_wait = 0.01
 mon_tick_interval = 1
@@ -36,14 +38,14 @@ mgr_initial_modules = status
 mon_data = {folder}/mon
 mgr_data = {folder}/mgr
 mds_data = {folder}/mds
-osd_data = {folder}/osd
+osd_data = {folder}/osd$id
 osd_objectstore = memstore
 memstore_device_bytes = 4294967296
 osd_op_num_shards = 2
 osd_op_num_threads_per_shard = 1
 """
 CAPS = {"mon.": ["mon"], "client.admin": ["mon", "osd", "mds", "mgr"], "mgr.x": ["mon", "osd", "mds"],
-        "mds.m": ["mon", "osd", "mds", "mgr"], "osd.0": ["mon", "osd", "mgr"]}
+        "mds.m": ["mon", "osd", "mds", "mgr"]}
 
 
 class Ceph:
@@ -63,28 +65,36 @@ class Ceph:
         return json.loads(self.run("ceph", "--connect-timeout=60", "--format=json", *words).strip() or "null")
 
     def start(self, kind: str, name: str) -> None:
-        os.makedirs(f"{self.folder}/{kind}", exist_ok=True)
-        self.daemons[kind] = subprocess.Popen([*self.enter, f"ceph-{kind}", "-f", "-i", name], env=self.environment,
-                                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        label = f"osd{name}" if kind == "osd" else kind
+        os.makedirs(f"{self.folder}/{label}", exist_ok=True)
+        self.daemons[label] = subprocess.Popen([*self.enter, f"ceph-{kind}", "-f", "-i", name], env=self.environment,
+                                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-    def up(self) -> None:
+    def up(self, osd_count: int = 1) -> None:
         self.run("sh", "-c", 'printf %s "$1" >"$2"', "-",
                  CONF.format(fsid=self.fsid, address=self.address, port=PORT, folder=self.folder), f"{self.folder}/ceph.conf")
         keyring, monmap = f"{self.folder}/keyring", f"{self.folder}/monmap"
         self.run("ceph-authtool", "--create-keyring", keyring)
-        for name, services in CAPS.items():
+        for name, services in (CAPS | {f"osd.{number}": ["mon", "osd", "mgr"] for number in range(osd_count)}).items():
             self.run("ceph-authtool", keyring, "--gen-key", "-n", name,
                      *(word for service in services for word in ("--cap", service, "allow *")))
         self.run("monmaptool", "--create", "--fsid", self.fsid, "--addv", "a", f"[v2:{self.monhost}]", monmap)
         self.run("ceph-mon", "--mkfs", "-i", "a", "--monmap", monmap, "--keyring", keyring)
         self.start("mon", "a")
         self.start("mgr", "x")
-        osd = str(uuid.uuid4())
-        self.run("mkdir", f"{self.folder}/osd")
-        self.ceph("osd", "new", osd, "0")
-        self.run("ceph-osd", "-i", "0", "--mkfs", "--osd-uuid", osd)
-        self.start("osd", "0")
-        wait_for("the OSD", 120, lambda: self.ceph("osd", "stat")["num_up_osds"] == 1, 0.2)
+        for number in map(str, range(osd_count)):
+            osd = str(uuid.uuid4())
+            self.run("mkdir", f"{self.folder}/osd{number}")
+            self.ceph("osd", "new", osd, number)
+            self.run("ceph-osd", "-i", number, "--mkfs", "--osd-uuid", osd)
+            self.start("osd", number)
+        wait_for("the OSDs", 120, lambda: self.ceph("osd", "stat")["num_up_osds"] == osd_count, 0.2)
+
+    def add_erasure_pool(self, name: str) -> None:
+        """Needs three OSDs."""
+        self.ceph("osd", "erasure-code-profile", "set", name, "k=2", "m=1", "crush-failure-domain=osd")
+        self.ceph("osd", "pool", "create", name, "8", "8", "erasure", name)
+        self.ceph("osd", "pool", "set", name, "allow_ec_overwrites", "true")
 
     def add_pool(self, name: str) -> dict[str, str]:
         """Returns the settings of an rbd storage on it."""

@@ -1,0 +1,139 @@
+#!/usr/bin/python3
+"""RBD with an erasure-coded data pool, with namespaces, and through drivers that keep their connection."""
+import json
+import lzma
+import os
+import unittest
+from pathlib import Path
+from typing import Any
+
+import support_path  # noqa: F401
+from support.ceph import Ceph
+from support.node import NodeEnv
+from support.rest import ApiError
+from support.wait import wait_for
+
+DATA = os.urandom(1 << 16) + bytes(4 << 20) + os.urandom(15 << 16)
+
+
+class Rbd(unittest.TestCase):
+    env: NodeEnv
+    ceph: Ceph
+    settings: dict[str, str]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.env = env = NodeEnv()
+        cls.addClassCleanup(env.stop)
+        env.set_up_storage()
+        cls.ceph = Ceph(env.node)
+        cls.addClassCleanup(cls.ceph.down)
+        cls.ceph.up(osd_count=3)
+        cls.settings = cls.ceph.add_pool("vms")
+        Path(env.node.state_dir, "local/import/data.raw.xz").write_bytes(lzma.compress(DATA))
+
+    def do(self, verb: str, *path: object, **params: Any) -> Any:
+        answer = getattr(self.env.rest, verb)(self.env.path(*path), **params)
+        return self.env.rest.wait(answer, 300) if str(answer).startswith("UPID:") else answer
+
+    def add_storage(self, name: str, **more: str) -> None:
+        self.env.rest.post("/storage", storage=name, content="images,rootdir", **self.settings | more)
+        self.addCleanup(self.env.rest.delete, f"/storage/{name}")
+
+    def volumes(self, storage: str) -> list[str]:
+        return [row["volid"].split(":")[1] for row in self.do("get", "storage", storage, "content")]
+
+    def rbd(self, *words: str) -> Any:
+        return json.loads(self.ceph.run("rbd", "--format=json", *words))
+
+    def data_objects(self, pool: str) -> list[str]:
+        return [name for name in self.ceph.run("rados", "-p", pool, "ls", "--all").split() if name.startswith("rbd_data.")]
+
+    def in_ct(self, script: str) -> str:
+        return self.env.run("lxc-attach", "-P", f"{self.env.node.run_dir}/lxc", "-n", "110", "--", "/bin/sh", "-c",
+                            script).stdout
+
+    def make_guests(self, storage: str) -> None:
+        """A template, its linked clone that has run, and a container that has returned to its snapshot."""
+        self.do("post", "qemu", vmid=100, memory=32, scsi0=f"{storage}:0,import-from=local:import/data.raw.xz")
+        self.do("post", "qemu", 100, "template")
+        self.do("post", "qemu", 100, "clone", newid=101)
+        self.do("post", "qemu", 101, "status", "start")
+        self.do("post", "qemu", 101, "snapshot", snapname="one")
+        self.do("post", "qemu", 101, "status", "stop")
+        self.env.make_ct(110, rootfs=f"{storage}:0.03")
+        self.in_ct("echo before >/file")
+        self.do("post", "lxc", 110, "snapshot", snapname="one")
+        self.in_ct("echo after >/file")
+        self.do("post", "lxc", 110, "snapshot", "one", "rollback", start=1)
+        self.assertEqual(self.in_ct("cat /file"), "before\n")
+        self.do("post", "lxc", 110, "status", "stop")
+        self.assertEqual(self.volumes(storage), ["base-100-disk-0", "base-100-disk-0/vm-101-disk-0", "vm-110-disk-0"])
+        self.do("post", "qemu", 101, "clone", newid=102, full=1, storage="local", format="raw")
+        self.assertTrue(Path(self.env.node.state_dir, "local/images/102/vm-102-disk-0.raw").read_bytes() == DATA)
+
+    def remove_guests(self) -> None:
+        for kind, vmid in (("lxc", 110), ("qemu", 102), ("qemu", 101), ("qemu", 100)):
+            self.do("delete", kind, vmid)
+
+    def test_the_data_lies_in_an_erasure_coded_pool(self) -> None:
+        with self.assertRaisesRegex(ApiError, "the Ceph pool 'coded' does not exist"):
+            self.add_storage("coded", **{"data-pool": "coded"})
+        self.ceph.add_erasure_pool("coded")
+        self.add_storage("coded", **{"data-pool": "coded"})
+        self.make_guests("coded")
+        self.assertEqual([self.rbd("info", f"vms/{name}").get("data_pool") for name in self.rbd("ls", "vms")], ["coded"] * 3)
+        self.assertEqual(self.data_objects("vms"), [])
+        self.assertGreater(len(self.data_objects("coded")), 2)
+        wait_for("the usage of the data pool", 60, lambda: self.do("get", "storage", "coded", "status")["used"] > 1 << 20, 0.5)
+        self.remove_guests()
+        self.assertEqual(self.rbd("ls", "vms"), [])
+
+    def test_a_user_needs_only_the_own_namespace(self) -> None:
+        login = self.ceph.add_user("tenant", "profile rbd", "profile rbd pool=vms namespace=tenant")
+        with self.assertRaisesRegex(ApiError, "has no namespace 'tenant'"):
+            self.add_storage("tenant", namespace="tenant")
+        for name in ("tenant", "other"):
+            self.ceph.run("rbd", "namespace", "create", f"vms/{name}")
+        self.ceph.run("rbd", "create", "--size=1M", "vms/other/vm-110-disk-0")
+        self.add_storage("tenant", namespace="tenant", **login)
+        self.make_guests("tenant")
+        self.assertEqual((len(self.rbd("ls", "vms/tenant")), self.rbd("ls", "vms")), (3, []))
+        self.remove_guests()
+        self.assertEqual((self.rbd("ls", "vms/tenant"), self.rbd("ls", "vms/other")), ([], ["vm-110-disk-0"]))
+
+    def drivers(self) -> set[str]:
+        """Returns the pids inside the node."""
+        worker = self.env.run("pgrep", "-f", "^[^ ]*/atoll-storage-worker( |$)").stdout.strip()
+        return set(self.env.run("pgrep", "-P", worker, check=False).stdout.split())
+
+    def test_a_driver_serves_many_requests_and_can_be_replaced(self) -> None:
+        self.add_storage("kept")
+        self.volumes("kept")
+        first = self.drivers()
+        for _ in range(10):
+            self.volumes("kept")
+        self.assertTrue(first & self.drivers())
+        self.env.run("kill", "-KILL", *self.drivers(), check=False)
+        wait_for("the end of the drivers", 30, lambda: not first & self.drivers())
+        wait_for("the storage", 60, lambda: self.do("get", "storage", "kept", "status")["active"], 0.5)
+        self.assertEqual(self.volumes("kept"), [])
+
+    def test_a_kept_connection_follows_the_settings_and_the_cluster(self) -> None:
+        def status() -> dict[str, Any]:
+            return dict(self.do("get", "storage", "changing", "status"))
+        self.ceph.add_pool("doomed")
+        self.add_storage("changing", pool="doomed")
+        self.do("post", "storage", "changing", "content", vmid=100, filename="vm-100-disk-0", size="1M")
+        self.ceph.run("rbd", "resize", "--size=8M", "doomed/vm-100-disk-0")
+        self.assertEqual(self.do("get", "storage", "changing", "content", "vm-100-disk-0")["size"], 8 << 20)
+        self.env.rest.put("/storage/changing", **self.ceph.add_user("reader", "profile rbd", "profile rbd-read-only"))
+        with self.assertRaisesRegex(ApiError, "not permitted"):
+            self.do("post", "storage", "changing", "content", vmid=100, filename="vm-100-disk-1", size="1M")
+        self.assertTrue(status()["active"])
+        self.ceph.ceph("osd", "pool", "delete", "doomed", "doomed", "--yes-i-really-really-mean-it")
+        wait_for("the loss of the pool", 45, lambda: not status()["active"], 0.5)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
