@@ -78,6 +78,8 @@ class Step:
     # --- snapshots ---
 
     def snapshot(self) -> Life | None:
+        if self.world.storages.has_chains and not self.is_vm:
+            return None  # only VMs have chains
         life = self.life
         name = f"s{self.chance.randrange(3)}"
         has_memory = self.is_vm and life.state == "running" and self.chance.random() < 0.4
