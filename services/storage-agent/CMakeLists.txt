@@ -14,8 +14,8 @@ atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_cr
   LIBS storage_agent_core atl_failed_logs atl_pbs atl_io Threads::Threads)
 atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_scan.c
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c content/rpc_copy.c content/rpc_stream.c
-  content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c
-  transfer/copy_job.c transfer/rpc_import.c transfer/rpc_move.c transfer/wire.c transfer/streams.c
+  content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c content/task_native.c
+  transfer/copy_job.c transfer/rpc_import.c transfer/rpc_move.c transfer/wire.c transfer/streams.c transfer/pump.c
   volumes/rpc_alloc.c volumes/rpc_check.c volumes/rpc_clone.c volumes/rpc_path.c volumes/rpc_replica.c
   volumes/rpc_snapshot.c volumes/rpc_volume.c volumes/snapshot_view.c volumes/task_volume.c
   LIBS storage_agent_drivers atl_store_client atl_stream atl_block_digest)

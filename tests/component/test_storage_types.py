@@ -5,6 +5,8 @@ import contextlib
 import hashlib
 import lzma
 import os
+import pathlib
+import subprocess
 import tempfile
 import time
 import unittest
@@ -49,6 +51,10 @@ def setUpModule() -> None:
 def do(verb: str, *path: object, **params: Any) -> Any:
     answer = getattr(rest, verb)(env.path(*path), **params)
     return rest.wait(answer, 300) if str(answer).startswith("UPID:") else answer
+
+
+def pvesm(*words: str, check: bool = True) -> "subprocess.CompletedProcess[str]":
+    return env.run("env", f"ATOLL_RUN_DIR={env.node.run_dir}", f"{BUILD}/bin/pvesm", *words, check=check)
 
 
 def volumes(storage: str) -> list[str]:
@@ -262,6 +268,28 @@ class Btrfs(Devices, unittest.TestCase):
         self.assertNotIn('"direct":true', env.run("ps", "-eww", "-o", "args").stdout)
         with self.assertRaisesRegex(ApiError, "not on a btrfs file system"):
             rest.post("/storage", storage="wrong", type="btrfs", path=f"{env.folder}/plain")
+
+    def test_a_stream_keeps_the_snapshots(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0="butter:0.001")
+        for name in ("one", "two", "now"):
+            with open(f"{btrfs}/images/100/vm-100-disk-0/disk.raw", "r+b") as disk:
+                disk.write(name.encode())
+            if name != "now":
+                do("post", "qemu", 100, "snapshot", snapname=name)
+        whole, part = f"{env.folder}/whole.btrfs", f"{env.folder}/part.btrfs"
+        pvesm("export", "butter:100/vm-100-disk-0.raw", "btrfs", whole, "--with-snapshots", "1")
+        pvesm("export", "butter:100/vm-100-disk-0.raw", "btrfs", part, "--with-snapshots", "1", "--snapshot", "two")
+        pvesm("import", "butter:100/vm-100-disk-1.raw", "btrfs", whole, "--with-snapshots", "1")
+        refusal = pvesm("import", "butter:100/vm-100-disk-2.raw", "btrfs", part, check=False)
+        self.assertIn("ends with snapshot 'two'", refusal.stderr)
+        os.truncate(whole, os.path.getsize(whole) - 40)
+        self.assertNotEqual(pvesm("import", "butter:100/vm-100-disk-2.raw", "btrfs", whole, check=False).returncode, 0)
+        pvesm("import", "butter:100/vm-100-disk-2.raw", "btrfs", part, "--snapshot", "two")
+        found = {path.parent.name[-5:] if "@" in str(path) else path.parent.name: path.read_bytes()[:3]
+                 for path in pathlib.Path(btrfs, "images/100").glob("*/disk.raw")}
+        self.assertEqual(found, {"vm-100-disk-0": b"now", "0@one": b"one", "0@two": b"two", "vm-100-disk-1": b"now",
+                                 "1@one": b"one", "1@two": b"two", "vm-100-disk-2": b"two"})
+        do("delete", "qemu", 100, **{"destroy-unreferenced-disks": 1})
 
     def test_a_folder_goes_with_the_subvolumes_in_it(self) -> None:
         do("post", "storage", "butter", "content", vmid=100, filename="subvol-100-disk-0.subvol", size="16M", format="subvol")

@@ -1,7 +1,19 @@
 /* Export and Import of atoll.local.v1.Storage: checks the request, and starts the task. */
+#include <string.h>
+
 #include "atoll/local/v1/local.msg.h"
 #include "atoll/storage/v1/job.msg.h"
 #include "content/volume_tasks.h"
+
+static enum atl_code check_native(struct storage_job *job, const char *text)
+{
+    const char *own = storage_stream_of(job->storage, &job->volume);
+    if (own != NULL && strcmp(own, text) == 0)
+        return ATL_OK;
+    return atl_fail(&job->err, ATL_E_INVALID, "format",
+                    "the format %s needs a raw image or a folder on a %s storage", text,
+                    strcmp(text, "zfs") == 0 ? "zfspool" : text);
+}
 
 static enum atl_code check_format(struct storage_job *job, const char *text, bool exports,
                                   bool with_snapshots)
@@ -9,12 +21,14 @@ static enum atl_code check_format(struct storage_job *job, const char *text, boo
     const enum storage_format format = storage_stream_format(text);
     const enum storage_format own = job->volume.format;
     const bool converts = exports && format == STORAGE_RAW && own != STORAGE_SUBVOL;
+    if (storage_stream_is_native(text))
+        return check_native(job, text);
     if (format != own && !converts)
         return atl_fail(&job->err, ATL_E_INVALID, "format", "'%s' needs the format %s+size", job->volume.name,
                         own == STORAGE_SUBVOL ? "tar" : storage_format_to_text(own));
     if (with_snapshots && format != STORAGE_QCOW2)
         return atl_fail(&job->err, ATL_E_INVALID, "with-snapshots",
-                        "only the format qcow2+size has snapshots");
+                        "only the formats qcow2+size, zfs and btrfs have snapshots");
     return ATL_OK;
 }
 
@@ -40,8 +54,10 @@ void storage_rpc_export(struct atl_request *request, const ProtobufCMessage *inp
     const enum storage_format format = storage_stream_format(in->format);
     spec.format = in->format;
     spec.snapshot = in->snapshot;
+    pb_storage_stream_job_set_with_snapshots(&spec, in->with_snapshots);
     job->code = check_format(job, in->format, true, in->with_snapshots);
-    if (job->code == ATL_OK && in->snapshot != NULL && format != STORAGE_RAW && format != STORAGE_SUBVOL)
+    if (job->code == ATL_OK && in->snapshot != NULL && format != STORAGE_RAW && format != STORAGE_SUBVOL &&
+        !storage_stream_is_native(in->format))
         job->code = atl_fail(&job->err, ATL_E_INVALID, "snapshot", "export a snapshot as raw+size");
     start_task(job, "volexport", &spec);
 }
@@ -54,6 +70,8 @@ void storage_rpc_import_stream(struct atl_request *request, const ProtobufCMessa
         return;
     Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
     spec.format = in->format;
+    spec.snapshot = in->snapshot;
+    pb_storage_stream_job_set_with_snapshots(&spec, in->with_snapshots);
     pb_storage_stream_job_set_allow_rename(&spec, in->allow_rename);
     job->code = check_format(job, in->format, false, in->with_snapshots);
     if (job->code == ATL_OK)

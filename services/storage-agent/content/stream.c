@@ -12,6 +12,11 @@ enum storage_format storage_stream_format(const char *text)
     return storage_format_from_text(name, &format) && format != STORAGE_TAR ? format : STORAGE_SUBVOL;
 }
 
+bool storage_stream_is_native(const char *text)
+{
+    return strchr(text, '+') == NULL;
+}
+
 enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, size_t size,
                                  storage_stream_fn *fn, struct atl_error *err)
 {
@@ -34,6 +39,8 @@ enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, siz
     if (code == ATL_OK)
         code = storage_task_target(task, stream.job->storage_cfg, stream.volume.storage, &arena,
                                    &stream.target, err);
+    if (storage_stream_is_native(stream.job->format))
+        stream.format = stream.volume.format;
     if (code == ATL_OK)
         code = stream.target.driver->activate(stream.target.storage, err);
     if (code == ATL_OK)

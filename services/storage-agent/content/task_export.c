@@ -120,6 +120,8 @@ static enum atl_code export_volume(struct storage_stream *stream, struct atl_err
     struct storage_source source = {.fd = -1, .base_fd = -1};
     struct storage_info info = {0};
     enum atl_code code = driver->inspect(storage, &stream->volume, &info, err);
+    if (code == ATL_OK && storage_stream_is_native(stream->job->format))
+        return storage_export_native(stream, err);
     if (code == ATL_OK && stream->volume.is_plain)
         code = driver->prepare(storage, &stream->volume, &hold, err);
     if (code == ATL_OK)

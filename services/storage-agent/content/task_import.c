@@ -150,28 +150,43 @@ static enum atl_code reserve_volume(const struct storage_stream *stream, const c
         .size_bytes = size_bytes};
     struct storage_plan plan;
     const enum atl_code code = storage_plan_alloc(stream->target.storage, &options, &plan, err);
+    plan.is_streamed = storage_stream_is_native(stream->job->format);
     return code == ATL_OK ? stream->target.driver->reserve(stream->target.storage, &plan, ret_slot, err)
                           : code;
 }
 
-static enum atl_code import_volume(struct storage_stream *stream, struct atl_error *err)
+static enum atl_code read_size(const struct storage_stream *stream, uint64_t *ret_bytes,
+                               struct atl_error *err)
 {
-    struct storage_slot slot = {.fd = -1};
     uint64_t header = 0;
     if (atl_read_all(stream->fd, &header, sizeof header) != sizeof header)
         return fail_short(err);
-    const uint64_t size_bytes = le64toh(header);
-    if (size_bytes > STORAGE_SIZE_MAX)
+    *ret_bytes = le64toh(header);
+    if (*ret_bytes > STORAGE_SIZE_MAX)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the stream does not begin with a size; pvesm export writes such a stream");
-    enum atl_code code = reserve_volume(stream, stream->volume.file, size_bytes, &slot, err);
+    return ATL_OK;
+}
+
+static enum atl_code import_volume(struct storage_stream *stream, struct atl_error *err)
+{
+    const bool is_native = storage_stream_is_native(stream->job->format);
+    struct storage_slot slot = {.fd = -1};
+    uint64_t size_bytes = 1; /* a native stream determines it */
+    enum atl_code code = is_native ? ATL_OK : read_size(stream, &size_bytes, err);
+    if (code == ATL_OK)
+        code = reserve_volume(stream, stream->volume.file, size_bytes, &slot, err);
     if (code == ATL_E_EXISTS && stream->job->allow_rename)
         code = reserve_volume(stream, NULL, size_bytes, &slot, err);
     if (code != ATL_OK)
         return code;
     const char *volid = storage_volume_to_text(&slot.volume, stream->arena);
-    code = stream->format == STORAGE_SUBVOL ? import_folder(stream, &slot, err)
-                                            : import_image(stream, &slot, size_bytes, err);
+    if (is_native)
+        code = storage_import_native(stream, &slot, err);
+    else if (stream->format == STORAGE_SUBVOL)
+        code = import_folder(stream, &slot, err);
+    else
+        code = import_image(stream, &slot, size_bytes, err);
     if (code == ATL_OK)
         code = stream->target.driver->commit(stream->target.storage, &slot, err);
     if (code == ATL_OK)

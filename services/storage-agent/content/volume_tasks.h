@@ -45,6 +45,9 @@ struct storage_stream {
 /* Converts "raw+size" and the other names, which the codec has checked. */
 enum storage_format storage_stream_format(const char *text);
 
+/* True for "zfs" and "btrfs". These streams have no size before their data. */
+bool storage_stream_is_native(const char *text);
+
 typedef enum atl_code storage_stream_fn(struct storage_stream *stream, struct atl_error *err);
 /* Waits for the command to pass its descriptor, finds the storage, and calls fn. */
 ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -52,5 +55,10 @@ ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, const uin
 /* Like storage_meter_report(). It also fails if the command has ended. */
 ATL_MUST_CHECK enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes,
                                                    struct atl_error *err);
+
+/* task_native.c. The import fills a slot that was reserved for a stream. */
+storage_stream_fn storage_export_native;
+ATL_MUST_CHECK enum atl_code storage_import_native(struct storage_stream *stream,
+                                                   const struct storage_slot *slot, struct atl_error *err);
 
 #endif

@@ -34,6 +34,8 @@ void device_close_replica(const struct storage_definition *storage, struct stora
 ATL_MUST_CHECK enum atl_code device_begin_move(const struct storage_definition *storage,
                                                const struct storage_volume *volume, int *ret_claim,
                                                struct atl_error *err);
+void device_end_move(const struct storage_definition *storage, const struct storage_volume *volume,
+                     int claim);
 
 /* device_create.c; driver.h describes these. */
 enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,

@@ -282,6 +282,12 @@ enum atl_code device_begin_move(const struct storage_definition *storage, const 
     return storage_worker_call(storage, &call, err);
 }
 
+void device_end_move(const struct storage_definition *storage, const struct storage_volume *volume, int claim)
+{
+    if (claim >= 0 && device_drop_snapshot(storage, volume->file, STORAGE_MOVE_SNAPSHOT, NULL) == ATL_OK)
+        (void)!ftruncate(claim, 0); /* the sweep has nothing to do */
+}
+
 /* The name of a claim ends with @ if it stands for the snapshot of a transfer. */
 static bool remove_claimed(const struct storage_definition *storage, const char *name,
                            struct atl_arena *arena)

@@ -1,67 +1,22 @@
 /* Transfers a volume and its snapshots in the storage's own format; see wire.h. */
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "core/history.h"
 #include "drivers/device.h"
-#include "io/thread.h"
 #include "pure/fnv.h"
+#include "transfer/pump.h"
 #include "transfer/wire.h"
 
-/* A request to storage-worker, which runs while the caller uses the other end of its pipe. */
-struct pump {
-    const struct storage_definition *storage;
-    struct storage_worker_call call;
-    pthread_t thread;
-    int fd;
-    struct atl_error err;
-};
-
-static void *run_pump(void *user)
+static struct storage_pump pump_for(const struct storage_copy *copy, const char *volume,
+                                    const struct storage_history *history, size_t index)
 {
-    struct pump *pump = user;
-    pump->err.code = storage_worker_call(pump->storage, &pump->call, &pump->err);
-    (void)close(pump->call.pipe);
-    return NULL;
-}
-
-static enum atl_code start_pump(struct pump *pump, bool sends, struct atl_error *err)
-{
-    int fds[2];
-    if (pipe2(fds, O_CLOEXEC) != 0)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));
-    (void)fcntl(fds[0], F_SETPIPE_SZ, STORAGE_VOLUME_CHUNK_DATA_MAX); /* a smaller one is only slower */
-    pump->call.verb = sends ? "send" : "receive";
-    pump->call.pipe = fds[sends];
-    pump->fd = fds[!sends];
-    const int error = atl_thread_start(&pump->thread, run_pump, pump);
-    if (error == 0)
-        return ATL_OK;
-    (void)close(fds[0]);
-    (void)close(fds[1]);
-    return atl_fail(err, ATL_E_LIMIT, NULL, "cannot start a thread: %s", strerror(error));
-}
-
-/* `code` is the result of the caller's work. The worker's error counts if it may be the cause. */
-static enum atl_code end_pump(struct pump *pump, enum atl_code code, bool is_cause, struct atl_error *err)
-{
-    (void)close(pump->fd);
-    (void)pthread_join(pump->thread, NULL);
-    if (pump->err.code == ATL_OK || (code != ATL_OK && !is_cause))
-        return code;
-    return atl_fail(err, ATL_E_IO, NULL, "%s", pump->err.text);
-}
-
-static struct pump pump_for(const struct storage_copy *copy, const char *volume,
-                            const struct storage_history *history, size_t index)
-{
-    return (struct pump){.storage = copy->storage,
-                         .call = {.volume = volume,
-                                  .snapshot = history->names[index],
-                                  .since = index > 0 ? history->names[index - 1] : NULL}};
+    return (struct storage_pump){.storage = copy->storage,
+                                 .call = {.volume = volume,
+                                          .snapshot = history->names[index],
+                                          .since = index > 0 ? history->names[index - 1] : NULL}};
 }
 
 /* --- sending --- */
@@ -76,16 +31,17 @@ static enum atl_code send_history(struct storage_wire *wire, const char *text, s
     return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
 }
 
-static enum atl_code send_snapshot(struct storage_wire *wire, struct pump *pump, struct atl_error *err)
+static enum atl_code send_snapshot(struct storage_wire *wire, struct storage_pump *pump,
+                                   struct atl_error *err)
 {
     const char *since = pump->call.since;
     uint64_t length = 0;
     atomic_store(&wire->copy->sent_snapshots[0], atl_fnv64_text(ATL_FNV64_INIT, pump->call.snapshot));
     atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since != NULL ? since : ""));
-    enum atl_code code = start_pump(pump, true, err);
+    enum atl_code code = storage_pump_start(pump, "send", true, err);
     if (code != ATL_OK)
         return code;
-    code = end_pump(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
+    code = storage_pump_end(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
     atomic_store(&wire->copy->sent_snapshots[0], 0);
     return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
 }
@@ -105,7 +61,7 @@ static enum atl_code send_snapshots(struct storage_wire *wire, struct atl_error 
     wire->expected_bytes = found->used_bytes;
     code = send_history(wire, storage_history_write(&history, &arena), err);
     for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
-        struct pump pump = pump_for(copy, copy->slot.volume.file, &history, i);
+        struct storage_pump pump = pump_for(copy, copy->slot.volume.file, &history, i);
         code = send_snapshot(wire, &pump, err);
     }
     copy->size_bytes = wire->sent;
@@ -121,9 +77,7 @@ enum atl_code storage_wire_send_streams(struct storage_wire *wire, struct atl_er
     enum atl_code code = device_begin_move(copy->storage, &copy->slot.volume, &claim, err);
     if (code == ATL_OK)
         code = send_snapshots(wire, err);
-    if (claim >= 0 &&
-        device_drop_snapshot(copy->storage, copy->slot.volume.file, STORAGE_MOVE_SNAPSHOT, NULL) == ATL_OK)
-        (void)!ftruncate(claim, 0); /* the sweep has nothing to do */
+    device_end_move(copy->storage, &copy->slot.volume, claim);
     return code;
 }
 
@@ -159,17 +113,18 @@ static enum atl_code drop_snapshots(const struct storage_copy *copy, const struc
     return code;
 }
 
-static enum atl_code receive_snapshot(struct storage_wire *wire, struct pump *pump, struct atl_error *err)
+static enum atl_code receive_snapshot(struct storage_wire *wire, struct storage_pump *pump,
+                                      struct atl_error *err)
 {
     uint64_t length = 0;
     pump->call.folder = wire->copy->slot.volume.format == STORAGE_SUBVOL;
     pump->call.size_bytes = wire->copy->size_bytes;
-    enum atl_code code = start_pump(pump, false, err);
+    enum atl_code code = storage_pump_start(pump, "receive", false, err);
     if (code != ATL_OK)
         return code;
     wire->sink = pump->fd;
     code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
-    return end_pump(pump, code, code == ATL_E_IO, err);
+    return storage_pump_end(pump, code, code == ATL_E_IO, err);
 }
 
 enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl_error *err)
@@ -181,7 +136,7 @@ enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl
     if (code == ATL_OK && history.kept > 0)
         code = drop_snapshots(copy, &history, &arena, err);
     for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
-        struct pump pump = pump_for(copy, copy->slot.temporary, &history, i);
+        struct storage_pump pump = pump_for(copy, copy->slot.temporary, &history, i);
         code = receive_snapshot(wire, &pump, err);
     }
     if (code != ATL_OK || copy->slot.is_replica)

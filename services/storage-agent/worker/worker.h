@@ -31,8 +31,9 @@ struct storage_worker_call {
     const char *snapshot;
     const char *to;
     const char *since;
-    int pipe; /* >0: for `send` and `receive`; borrowed */
+    int pipe; /* >0: carries a stream; borrowed */
     bool folder;
+    bool with_snapshots;
     uint64_t size_bytes;
     uint32_t vmid;
     bool read_only;

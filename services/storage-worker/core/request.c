@@ -35,6 +35,8 @@ static const struct verb {
     {"clone", VOLUME | TO},
     {"send", VOLUME | SNAPSHOT | PIPE},
     {"receive", VOLUME | SNAPSHOT | PIPE | CHANGES},
+    {"export", VOLUME | SNAPSHOT | PIPE},
+    {"import", VOLUME | PIPE | CHANGES},
 };
 
 static const struct verb *find_verb(const char *name)

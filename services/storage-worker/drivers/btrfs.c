@@ -16,6 +16,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "core/request.h"
 #include "core/subvolume.h"
 #include "io/fs.h"
 #include "io/wait.h"
@@ -230,16 +231,16 @@ static int compare_snapshots(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-/* Returns the names, the oldest first and NULL-terminated. */
-static char **read_snapshots(const struct place *place)
+/* Returns the snapshots of a volume, or with NULL all subvolumes: the oldest first and NULL-terminated. */
+static char **read_subvolumes(const struct place *place, int folder, const char *volume)
 {
     struct atl_arena *arena = place->call->arena;
     struct snapshot *found = NULL;
     size_t count = 0;
     size_t capacity = 0;
-    for (char **entry = read_entries(place->call, place->folder); *entry != NULL; entry++) {
-        const char *name = worker_subvolume_snapshot(place->volume.name, *entry);
-        ATL_CLOSE_AT_EXIT int fd = name != NULL ? worker_btrfs_open(place->folder, *entry) : -1;
+    for (char **entry = read_entries(place->call, folder); *entry != NULL; entry++) {
+        const char *name = volume != NULL ? worker_subvolume_snapshot(volume, *entry) : *entry;
+        ATL_CLOSE_AT_EXIT int fd = name != NULL ? worker_btrfs_open(folder, *entry) : -1;
         struct worker_btrfs_info info = {0};
         if (fd < 0 || !worker_btrfs_describe(place->call, fd, &info))
             continue;
@@ -252,6 +253,11 @@ static char **read_snapshots(const struct place *place)
     for (size_t i = 0; i < count; i++)
         names[i] = found[i].name;
     return names;
+}
+
+static char **read_snapshots(const struct place *place)
+{
+    return read_subvolumes(place, place->folder, place->volume.name);
 }
 
 static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *err)
@@ -511,49 +517,105 @@ static enum atl_code btrfs_rollback(struct worker_call *call, struct atl_error *
 
 /* --- streams --- */
 
+static enum atl_code send_snapshot(const struct place *place, const char *name, const char *since,
+                                   struct atl_error *err)
+{
+    const char *argv[7] = {"btrfs", "send", "-q"};
+    size_t count = 3;
+    if (since != NULL) {
+        argv[count++] = "-p";
+        argv[count++] = path_of(place, since);
+    }
+    argv[count] = path_of(place, name);
+    const struct worker_tool tool = {.argv = argv, .package = "btrfs-progs", .writes_pipe = true};
+    return worker_run(place->call, &tool, NULL, err);
+}
+
+/* Also serves `export`. An export with snapshots is one stream after the other, without Atoll's own. */
 static enum atl_code btrfs_send(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const char *argv[7] = {"btrfs", "send", "-q"};
-    size_t count = 3;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
+    const char *since = call->in->since;
+    const char *last = call->in->snapshot;
+    enum atl_code code = open_place(call, call->in->volume, false, &place, err);
     if (code != ATL_OK)
         return code;
-    if (call->in->since != NULL) {
-        argv[count++] = "-p";
-        argv[count++] = path_of(&place, call->in->since);
+    if (faccessat(place.folder, entry_of(&place, last), F_OK, 0) != 0)
+        return fail_change("open", entry_of(&place, last), err);
+    for (char **name = read_snapshots(&place);
+         call->in->with_snapshots && *name != NULL && strcmp(*name, last) != 0; name++) {
+        if (strncmp(*name, "__", 2) == 0)
+            continue;
+        code = send_snapshot(&place, *name, since, err);
+        if (code != ATL_OK)
+            return code;
+        since = *name;
     }
-    argv[count] = path_of(&place, call->in->snapshot);
-    return worker_run(
-        call, &(const struct worker_tool){.argv = argv, .package = "btrfs-progs", .writes_pipe = true}, NULL,
-        err);
+    return send_snapshot(&place, last, since, err);
 }
 
-/* The subvolume arrives with the sender's name. It cannot be moved, but a read-only copy keeps its identity.
+/* A subvolume that has arrived cannot be moved, but a read-only copy keeps its identity. */
+static enum atl_code keep_arrival(const struct place *place, int inbox, const char *entry,
+                                  const char *snapshot, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(inbox, entry);
+    struct stat image;
+    if (fd >= 0 && !place->volume.is_folder &&
+        (fstatat(fd, IMAGE, &image, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(image.st_mode)))
+        return worker_fail_stream_kind(place->call, err);
+    return fd >= 0 && worker_btrfs_snapshot(fd, place->folder, entry_of(place, snapshot), true)
+               ? ATL_OK
+               : fail_change("create", entry_of(place, snapshot), err);
+}
+
+/* Nothing marks the end of several streams, so the last snapshot must be the expected one. */
+static enum atl_code keep_imported(const struct place *place, int inbox, char **entries,
+                                   struct atl_error *err)
+{
+    Atoll__Storage__V1__WorkerRequest *in = place->call->in;
+    char *name = NULL;
+    for (; *entries != NULL; entries++) {
+        name = strchr(*entries, '@') != NULL ? strchr(*entries, '@') + 1
+                                             : atl_arena_strdup(place->call->arena, "__import__");
+        const enum atl_code code = worker_name_ok(name) ? keep_arrival(place, inbox, *entries, name, err)
+                                                        : atl_fail(err, ATL_E_INVALID, NULL,
+                                                                   "'%s' is not a valid snapshot name", name);
+        if (code != ATL_OK)
+            return code;
+    }
+    if (in->snapshot != NULL ? strcmp(name, in->snapshot) != 0 : strncmp(name, "__", 2) != 0)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "the stream ends with snapshot '%s'; if it is complete, give --snapshot %s", name,
+                        name);
+    in->snapshot = name;
+    return ATL_OK;
+}
+
+/* The subvolumes arrive with the sender's names. -C confines their paths, which an import takes from outside.
  */
-static enum atl_code receive_snapshot(const struct place *place, struct atl_error *err)
+static enum atl_code receive_snapshots(const struct place *place, struct atl_error *err)
 {
     struct worker_call *call = place->call;
+    const bool imports = strcmp(call->in->verb, "import") == 0;
     const char *name = work_name(place, "inbox");
     const char *path = atl_arena_format(call->arena, "%s/%s", place->path, name);
-    const struct worker_tool tool = {.argv = (const char *const[]){"btrfs", "receive", "-e", path, NULL},
-                                     .package = "btrfs-progs",
-                                     .reads_pipe = true};
+    const struct worker_tool tool = {
+        .argv = (const char *const[]){"btrfs", "receive", imports ? "-C" : "-e", path, NULL},
+        .package = "btrfs-progs",
+        .reads_pipe = true};
     ATL_CLOSE_AT_EXIT int inbox = open_folder(place->folder, name, true);
     const enum atl_code code = worker_run(call, &tool, NULL, err);
     worker_expect(CHANGE_TIMEOUT);
     if (code != ATL_OK)
         return code;
-    const char *entry = read_entries(call, inbox)[0];
-    if (entry == NULL)
+    char **entries = read_subvolumes(place, inbox, NULL);
+    if (entries[0] == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the stream is empty");
-    ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(inbox, entry);
-    const char *snapshot = entry_of(place, call->in->snapshot);
-    return fd >= 0 && worker_btrfs_snapshot(fd, place->folder, snapshot, true)
-               ? ATL_OK
-               : fail_change("create", snapshot, err);
+    return imports ? keep_imported(place, inbox, entries, err)
+                   : keep_arrival(place, inbox, entries[0], call->in->snapshot, err);
 }
 
+/* Also serves `import`. */
 static enum atl_code btrfs_receive(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
@@ -564,7 +626,7 @@ static enum atl_code btrfs_receive(struct worker_call *call, struct atl_error *e
         code = remove_inbox(&place, err);
     if (code != ATL_OK)
         return code;
-    code = receive_snapshot(&place, err);
+    code = receive_snapshots(&place, err);
     const enum atl_code removed = remove_inbox(&place, code == ATL_OK ? err : NULL);
     if (code != ATL_OK || removed != ATL_OK)
         return code != ATL_OK ? code : removed;
@@ -587,4 +649,6 @@ const struct worker_verb worker_btrfs[] = {{"status", btrfs_status},
                                            {"clone", btrfs_clone},
                                            {"send", btrfs_send},
                                            {"receive", btrfs_receive},
+                                           {"export", btrfs_send},
+                                           {"import", btrfs_receive},
                                            {NULL, NULL}};

@@ -191,3 +191,10 @@ enum atl_code worker_require(const char *value, const char *setting, struct atl_
     return value != NULL ? ATL_OK
                          : atl_fail(err, ATL_E_INVALID, setting, "the setting '%s' is missing", setting);
 }
+
+enum atl_code worker_fail_stream_kind(const struct worker_call *call, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_INVALID, NULL, "the stream holds %s",
+                    call->in->folder ? "a disk; give it a name that begins with vm-"
+                                     : "a folder; give it a name that begins with subvol-");
+}

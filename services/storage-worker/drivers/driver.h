@@ -80,6 +80,8 @@ const char *worker_find_mount(const struct worker_call *call, const char *path);
 
 Atoll__Storage__V1__WorkerVolume *worker_add_volume(struct worker_call *call, const char *name,
                                                     uint64_t size_bytes);
+/* For a stream that holds a folder in place of an image, or the reverse. */
+enum atl_code worker_fail_stream_kind(const struct worker_call *call, struct atl_error *err);
 /* Fails if a setting that the driver needs is NULL. */
 ATL_MUST_CHECK enum atl_code worker_require(const char *value, const char *setting, struct atl_error *err);
 

@@ -148,6 +148,42 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
     return code == ATL_OK && !adds ? set_properties(call, err) : code;
 }
 
+/* With -R, the stream of a clone would be the difference from its base. */
+static enum atl_code pool_export(struct worker_call *call, struct atl_error *err)
+{
+    const char *const argv[] = {"zfs", "send", call->in->with_snapshots ? "-LcR" : "-Lcp",
+                                worker_zfs_name(call, call->in->volume, call->in->snapshot), NULL};
+    struct worker_datasets datasets = {0};
+    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
+    if (code != ATL_OK)
+        return code;
+    if (call->in->with_snapshots && worker_zfs_child(call->settings->pool, datasets.items[0].origin) != NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "a linked clone can be exported only without its snapshots");
+    return worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL, err);
+}
+
+/* The mount point of the sender must not apply here. */
+static enum atl_code pool_import(struct worker_call *call, struct atl_error *err)
+{
+    const char *name = worker_zfs_name(call, call->in->volume, NULL);
+    const char *const folder[] = {"zfs", "receive", "-u", "-x", "mountpoint", name, NULL};
+    const char *const image[] = {"zfs", "receive", "-u", "-x", "refreservation", name, NULL};
+    const struct worker_tool tool = {.argv = call->in->folder ? folder : image, .reads_pipe = true};
+    struct worker_datasets datasets = {0};
+    if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
+        return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
+    enum atl_code code = worker_zfs_run(call, &tool, NULL, err);
+    if (code == ATL_OK)
+        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
+    if (code != ATL_OK)
+        return code;
+    if (datasets.items[0].is_folder != call->in->folder)
+        return worker_fail_stream_kind(call, err);
+    call->in->size_bytes = datasets.items[0].size_bytes;
+    return set_properties(call, err);
+}
+
 const struct worker_verb worker_zfspool[] = {{"status", pool_status},
                                              {"scan", pool_scan},
                                              {"list", worker_zfs_list},
@@ -165,4 +201,6 @@ const struct worker_verb worker_zfspool[] = {{"status", pool_status},
                                              {"clone", worker_zfs_clone},
                                              {"send", pool_send},
                                              {"receive", pool_receive},
+                                             {"export", pool_export},
+                                             {"import", pool_import},
                                              {NULL, NULL}};

@@ -1,0 +1,81 @@
+#!/usr/bin/python3
+"""volume_times.py NODE STORAGE TYPE PLACE: times the changes of a volume on this node against the type's own program.
+
+It also makes fifty linked clones at once. The API token is on standard input. PLACE is the folder, dataset or thin pool."""
+import concurrent.futures
+import os
+import ssl
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from statistics import median
+from typing import Any
+
+from measure import Client, missed, report
+
+ROUNDS, CLONES = 7, 50
+# {0} is the place, {1} the round, and {2} the volume group. Each command ends when its change is durable.
+PEERS = {
+    "btrfs": {"create": "btrfs subvolume create {0}/peer{1} && truncate -s 16M {0}/peer{1}/disk && btrfs filesystem sync {0}",
+              "snapshot": "btrfs subvolume snapshot -r {0}/peer0 {0}/snap{1}",
+              "clone": "btrfs subvolume snapshot {0}/snap0 {0}/clone{1}",
+              "delete": "btrfs subvolume delete -c {0}/clone{1}"},
+    "zfspool": {"create": "zfs create -s -V 16M {0}/peer{1}", "snapshot": "zfs snapshot {0}/peer0@s{1}",
+                "clone": "zfs clone {0}/peer0@s0 {0}/clone{1}", "delete": "zfs destroy {0}/clone{1}"},
+    "lvmthin": {"create": "lvcreate -V 16M -T {0} -n peer{1}", "snapshot": "lvcreate -s -pr -n snap{1} {2}/peer0",
+                "clone": "lvcreate -s -n clone{1} {2}/snap0", "delete": "lvremove -y {2}/clone{1}"},
+}
+
+
+def time_ms(action: Callable[..., Any], *arguments: str) -> float:
+    began = time.perf_counter()
+    action(*arguments)
+    return (time.perf_counter() - began) * 1000
+
+
+def shell(command: str) -> None:
+    subprocess.run(command, shell=True, check=True, capture_output=True)
+
+
+class Node:
+    def __init__(self, name: str, token: str) -> None:
+        self.name = name
+        self.client = Client(os.environ.get("ADDRESS", "127.0.0.1"), 8006, ssl._create_unverified_context(), token)
+
+    def call(self, method: str, path: str) -> None:
+        answer = self.client.call(method, f"/nodes/{self.name}/{path}")
+        if str(answer).startswith("UPID:"):
+            self.client.wait(self.name, answer, 0.005)
+
+
+def main(name: str, storage: str, kind: str, place: str) -> int:
+    token = sys.stdin.read().strip()
+    node = Node(name, token)
+    disk = "900%2Fvm-900-disk-{}.raw" if kind == "btrfs" else "vm-900-disk-{}"
+    changes = {"create": ("POST", f"storage/{storage}/content?vmid=900&size=16M&filename={disk.split('%2F')[-1]}"),
+               "snapshot": ("POST", "qemu/800/snapshot?snapname=snap{}"), "clone": ("POST", "qemu/801/clone?newid=81{}"),
+               "delete": ("DELETE", f"storage/{storage}/content/{disk}")}
+    for vmid in (800, 801):
+        node.call("POST", f"qemu?vmid={vmid}&scsi0={storage}:0.015625")
+    node.call("POST", "qemu/801/template")
+    for change, (method, path) in changes.items():
+        node.client.renew()
+        pairs = [(time_ms(node.call, method, path.format(number)),
+                  time_ms(shell, PEERS[kind][change].format(place, number, place.split("/")[0]))) for number in range(ROUNDS)]
+        ours, theirs = (median(times) for times in zip(*pairs))
+        report(f"{kind} {change}: Atoll", ours, "ms")
+        report(f"{kind} {change}: its program", theirs, "ms")
+        report(f"{kind} {change}: ratio", ours / theirs, "x", 1.2)
+    began = time.perf_counter()
+    with concurrent.futures.ThreadPoolExecutor(CLONES) as pool:
+        list(pool.map(lambda vmid: Node(name, token).call("POST", f"qemu/801/clone?newid={vmid}"), range(820, 820 + CLONES)))
+    report(f"{kind}: {CLONES} linked clones at once", time.perf_counter() - began, "s")
+    node.client.renew()
+    for vmid in (*range(820, 820 + CLONES), *range(810, 810 + ROUNDS), 801, 800):
+        node.call("DELETE", f"qemu/{vmid}")
+    return 1 if missed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
