@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-"""The lives of guests on the storages that need kernel modules, on two lab machines. The first is also the server.
+"""The lives of guests on the storages that need kernel modules, on a lab machine, which is also the server.
 
+A life on two emulated machines would take hours; tests/machines/test_lab_zfs.py migrates and replicates.
 The arguments choose among the keys of LIVES."""
 import contextlib
 import os
@@ -39,12 +40,8 @@ targetcli <<END
 exit
 END
 """
-STREAMS = """write, snapshot sa, write, migrate, write, snapshot sb, write, clone, back up, replicate, write, delete sb,
-snapshot sc, replicate, write, migrate, write, rollback sc, start, write, replicate, snapshot sd, write, fail over, rollback sd,
-start, write, replicate, stop, migrate, delete sd, delete sc, rollback sa, delete sa, move, restore"""
-LINKED = "write, stop, template, start, write, snapshot sa, write, migrate, rollback sa, start, write"
-SHARED = "write, snapshot sa, write, migrate, write, clone, back up, rollback sa, delete sa, start, write, stop, move, restore"
-LOCAL = "write, snapshot sa, write, clone, back up, rollback sa, delete sa, start, write, migrate, write, stop, move, restore"
+STORY = "write, snapshot sa, write, clone, back up, rollback sa, delete sa, start, write, stop, move, restore"
+LINKED = "write, stop, template, start, write, snapshot sa, write, rollback sa, start, write"
 
 
 class Kind(NamedTuple):
@@ -54,12 +51,12 @@ class Kind(NamedTuple):
 
 
 LIVES = {
-    "zfspool": Kind({"type": "zfspool", "pool": "tank/{}"}, (f"start, add disk, resize, {STREAMS}", f"start, {LINKED}"),
-                    (f"resize, {STREAMS}", LINKED)),
+    "zfspool": Kind({"type": "zfspool", "pool": "tank/{}"}, (f"start, add disk, resize, {STORY}", f"start, {LINKED}"),
+                    (f"resize, {STORY}", LINKED)),
     "zfs": Kind({"type": "zfs", "pool": "tank/{}", "portal": SERVER, "target": TARGET, "iscsiprovider": "LIO", "sparse": 1},
-                (f"start, resize, {SHARED}",), ()),
-    "lvmthin": Kind({"type": "lvmthin", "vgname": "data", "thinpool": "{}"}, (f"start, resize, {LOCAL}",), (LOCAL,)),
-    "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}"}, (f"start, resize, {SHARED}",), (SHARED,)),
+                (f"start, resize, {STORY}",), ()),
+    "lvmthin": Kind({"type": "lvmthin", "vgname": "data", "thinpool": "{}"}, (f"start, resize, {STORY}",), (STORY,)),
+    "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}"}, (f"start, resize, {STORY}",), (STORY,)),
 }
 
 
@@ -73,8 +70,8 @@ class Site:
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
 
-    def rest(self, node: int) -> Rest:
-        return self.lab.rest(self.lab.machine(min(node, 2)))
+    def rest(self, _node: int) -> Rest:
+        return self.lab.rest(self.lab.machine(1))
 
     def shell(self, node: int, command: str) -> str:
         return str(self.lab.machine(node).run(command, timeout=900))
@@ -105,11 +102,13 @@ class LabStorages(Folders):
         elif self.kind == "lvmthin":
             self.site.shell(node, f"lvchange -ay data/{name} && dd if=/dev/data/{name} of=/pool/flat bs=1M iflag=direct")
         else:
-            self.site.shell(1 if self.is_shared else node,
-                            f"udevadm settle; dd if=/dev/zvol/tank/{storage}/{name} of=/pool/flat bs=1M iflag=direct")
+            self.site.shell(node, f"udevadm settle; dd if=/dev/zvol/tank/{storage}/{name} of=/pool/flat bs=1M iflag=direct")
 
 
 class InLab(World):
+    POLL_S, TASK_LIMIT_S = 1.5, 900  # each request costs an emulated machine a TLS handshake
+    NODES = (1,)
+
     def name(self, node: int) -> str:
         return f"l{node}"
 
@@ -118,7 +117,7 @@ class InLab(World):
 
     def count_processes(self, word: bytes) -> int:
         pattern = word.decode().replace("\0", "$")
-        return sum(int(self.shell(node, f"pgrep -cf '[{pattern[0]}]{pattern[1:]}' || true")) for node in (1, 2))
+        return int(self.shell(1, f"pgrep -cf '[{pattern[0]}]{pattern[1:]}' || true"))
 
 
 class LabVms(InLab, VmWorld):
@@ -131,9 +130,7 @@ class LabContainers(InLab, CtWorld):
 
 
 def set_up(site: Site) -> None:
-    site.lab.make_cluster()
-    for node in (1, 2):
-        site.shell(node, MACHINE)
+    site.shell(1, MACHINE)
     site.shell(1, SERVICES)
     site.rest(1).post("/storage", storage="archives", type="dir", path="/pool/archives", shared=1, content="backup")
 
@@ -167,7 +164,7 @@ def main() -> None:
     lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     with contextlib.ExitStack() as clean_up:
         clean_up.callback(lab.down)
-        lab.up(2)
+        lab.up(1)
         set_up(Site(lab))
         for kind in sys.argv[1:] or LIVES:
             run_lives(Site(lab), kind)

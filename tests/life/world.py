@@ -23,6 +23,8 @@ class Refused(Exception):
 
 class World:
     """The parts that are the same for VMs and containers."""
+    POLL_S, TASK_LIMIT_S = 0.03, LIMIT_S
+    NODES: tuple[int, ...] = (1, 2)  # where a guest can be
     kind = ""
 
     def __init__(self, storages: Folders) -> None:
@@ -52,12 +54,12 @@ class World:
         """Waits for the task, if the command has one, and returns its log."""
         if not str(upid).startswith("UPID:"):
             return ""
-        end = time.monotonic() + LIMIT_S
+        end = time.monotonic() + self.TASK_LIMIT_S
         while (status := self.rest(life).get(f"/nodes/{self.name(life.node)}/tasks/{upid}/status"))["status"] != "stopped":
             assert time.monotonic() < end, f"the task does not end:\n{self.read_log(life, upid)}"
             if meanwhile:
                 meanwhile()
-            time.sleep(0.03)
+            time.sleep(self.POLL_S)
         log = self.read_log(life, upid)
         if not re.match("OK|WARNINGS", status["exitstatus"]):
             raise Refused(f"{status['exitstatus']}\n{log}")
@@ -107,7 +109,7 @@ class World:
                  *(self.rest(life).get(self.path(life, f"snapshot/{name}/config")) for name in self.snapshot_names(life))]
         has_job = any(job["guest"] == life.vmid for job in self.rest(life).get("/cluster/replication"))
         found = []
-        for node in [life.node] if self.is_shared or has_job else (1, 2):
+        for node in [life.node] if self.is_shared or has_job else self.NODES:
             for storage in STORAGES:
                 rows = self.testbed.rest(node).get(f"/nodes/{self.name(node)}/storage/{storage}/content", vmid=life.vmid)
                 found += [f"{row['volid']} on {self.name(node)}" for row in rows

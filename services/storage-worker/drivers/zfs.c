@@ -129,7 +129,7 @@ enum atl_code worker_zfs_status(struct worker_call *call, struct atl_error *err)
                                 atl_arena_strndup(call->arena, pool, strcspn(pool, "/")),
                                 NULL};
     enum atl_code code = worker_zfs_run(
-        call, &(const struct worker_tool){.argv = argv, .timeout = 5 * ATL_SECOND}, &health, err);
+        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &health, err);
     if (code != ATL_OK)
         return code;
     if (strncmp(health, "SUSPENDED", strlen("SUSPENDED")) == 0) /* other commands would hang */
