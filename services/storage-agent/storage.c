@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/image/v1/work.atl.h"
+#include "disks/disks.h"
 #include "download/download.h"
 #include "io/log.h"
 #include "pure/replica_record.h"
@@ -11,7 +12,13 @@
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
 enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
-enum { CLONE_THREADS = 64, SNAPSHOT_THREADS = 64, FETCH_THREADS = 16, DOWNLOADS_MAX = 16 };
+enum {
+    CLONE_THREADS = 64,
+    SNAPSHOT_THREADS = 64,
+    FETCH_THREADS = 16,
+    DOWNLOADS_MAX = 16,
+    POOL_TASKS_MAX = 32
+};
 #define TIDY_PERIOD (10 * ATL_SECOND)
 
 /* Removing a volume must work when the disk is full. */
@@ -19,7 +26,9 @@ static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
 
 /* A download lasts as long as its server likes, so it must not delay the other tasks. */
 static const char *const download_tasks[] = {"download", "ociregistrypull", "imageupdate", NULL};
-static const struct atl_task_lane lanes[] = {{download_tasks, DOWNLOADS_MAX}};
+/* These wait for ZFS, which can take days. */
+static const char *const pool_tasks[] = {"zfsscrub", "zfsreplace", "zfsattach", NULL};
+static const struct atl_task_lane lanes[] = {{download_tasks, DOWNLOADS_MAX}, {pool_tasks, POOL_TASKS_MAX}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_image_v1_DownloadJob,
                                                          &atl_msg_image_v1_UpdateJob, NULL};
@@ -183,6 +192,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->pusher = storage_pusher_new(agent);
     agent->sweeper = storage_sweeper_new(agent);
     agent->tidy_timer = atl_loop_timer(agent->loop, TIDY_PERIOD, TIDY_PERIOD, start_tidying, agent);
+    agent->scrub_timer =
+        atl_loop_timer(agent->loop, ATL_MINUTE, ATL_MINUTE, storage_disks_start_scrubs, agent);
     enum atl_code code = atl_tasks_open(&tasks, &agent->tasks, err);
     if (code == ATL_OK)
         code = storage_uploads_new(agent, &agent->uploads, err);
@@ -193,6 +204,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_snippets(agent);
     storage_serve_path(agent);
     storage_serve_scans(agent);
+    storage_serve_disks(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
     storage_serve_locks(agent);
@@ -225,6 +237,7 @@ void storage_stop(void *self)
      * Stop the threads first, because they use the data freed below. Their requests end when the bus closes.
      */
     atl_timer_free(agent->tidy_timer);
+    atl_timer_free(agent->scrub_timer);
     (void)atl_pool_free(&agent->pool);
     (void)atl_pool_free(&agent->backup_pool);
     (void)atl_pool_free(&agent->fetch_pool);

@@ -44,6 +44,7 @@ struct storage_agent {
     struct storage_sweeper *sweeper;
     struct atl_edits *edits;
     struct atl_timer *tidy_timer;
+    struct atl_timer *scrub_timer;
     bool is_tidying;
     unsigned int checks; /* running cluster checks */
     bool swept;          /* the sweep for leftovers was started */

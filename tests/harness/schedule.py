@@ -83,6 +83,7 @@ LONG = {
     "component.shell_scripts": LongTest(90, ("services/cli/", COMPUTE + "local/", COMPUTE + "core/local/")),
     "component.storage_iscsi": LongTest(60, (STORAGE + "drivers/", "services/storage-worker/")),
     "component.storage_rbd": LongTest(100, ("services/storage-worker/",)),
+    "component.disks": LongTest(40, (STORAGE + "disks/", "services/storage-worker/disks/")),
     "component.storage_tools": LongTest(60, (STORAGE + "content/",)),
     "component.storage_node": LongTest(20, (STORAGE,)),
     "component.storage_types": LongTest(400, (STORAGE, "services/storage-worker/", "tools/storage-plugin/")),
@@ -136,6 +137,8 @@ LONG = {
     "lab.lab_quickstart": LongTest(600),
     "lab.lab_iscsi": LongTest(900),
     "lab.lab_lives": LongTest(3000),
+    "lab.lab_disks": LongTest(900),
+    "lab.lab_zfs": LongTest(1300),
     "lab.lab_san": LongTest(1100),
     "lab.lab_storage": LongTest(1100),
 }

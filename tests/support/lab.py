@@ -27,6 +27,7 @@ def all_active(*units: str) -> str:
 
 class Lab:
     IMAGE = lab_image.FULL
+    SPARE_DISKS = 0
     SETTINGS = "WATCHDOG_OPTIONS=--device identity:i6300ESB\n"
 
     def __init__(self, name: str = "lab", build_dir: str | None = None, persistent: bool = False,
@@ -102,7 +103,7 @@ class Lab:
         self.prepare()
         log(f"lab: booting {count} machines")
         for machine in self.machines():
-            machine.create(self.share)
+            machine.create(self.share, self.SPARE_DISKS)
             machine.power_on()
         with ThreadPoolExecutor(max_workers=2) as pool:
             list(pool.map(lambda machine: self.set_up(machine, log), self.machines()))

@@ -148,7 +148,7 @@ class Machine:
 
     # --- power ---
 
-    def create(self, share: str) -> None:
+    def create(self, share: str, spare_disks: int = 0) -> None:
         """Creates the disks. The content of the folder `share` appears in the machine as /share."""
         os.makedirs(self.folder, exist_ok=True)
         os.makedirs(self.pool, exist_ok=True)
@@ -158,6 +158,14 @@ class Machine:
         size = used * 5 // 4 // (1 << 20) + 64
         lab_image.run("truncate", "-s", f"{size}M", self.path("share.raw"))
         lab_image.run("mkfs.ext4", "-q", "-F", "-O", "^has_journal", "-d", share, self.path("share.raw"))
+        for number in range(spare_disks):
+            lab_image.run("truncate", "-s", "512M", self.path(f"spare{number}"))
+
+    def spare_disk_options(self) -> list[str]:
+        names = sorted(name for name in os.listdir(self.folder) if name.startswith("spare"))
+        return [word for port, name in enumerate(names)
+                for word in ("-drive", f"file={self.path(name)},if=none,format=raw,cache=unsafe,id={name}",
+                             "-device", f"ide-hd,drive={name},bus=ide.{port},serial={name}")]
 
     def command(self) -> list[str]:
         mac = f"52:54:00:78:00:{self.number:02x}"
@@ -168,7 +176,7 @@ class Machine:
                 "-drive", f"file={self.path('disk.qcow2')},if=virtio,format=qcow2,cache=unsafe,discard=unmap",
                 "-drive", f"file={self.path('share.raw')},if=virtio,format=raw,readonly=on",
                 "-virtfs", f"local,path={self.pool},mount_tag=pool,security_model=passthrough,multidevs=remap,id=pool",
-                "-device", "i6300esb", "-action", "watchdog=reset",
+                *self.spare_disk_options(), "-device", "i6300esb", "-action", "watchdog=reset",
                 "-netdev", f"user,id=n0,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:8006",
                 "-device", "virtio-net-pci,netdev=n0,mac=52:54:00:00:00:01",
                 "-netdev", f"socket,id=n1,mcast=230.78.7.9:{self.lab_port},localaddr=127.0.0.1",

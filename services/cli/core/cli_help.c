@@ -14,6 +14,7 @@ static const struct {
     {"cluster", "nodes, resources and tasks of the whole cluster"},
     {"datastore", "backup stores of a node, their server and their sync jobs"},
     {"events", "follow the events of the cluster; keys of ZeroMQ subscribers"},
+    {"disk", "disks of a node, and their folders, volume groups and ZFS pools"},
     {"hardware", "devices of a node, CPU models and machine types"},
     {"identity", "passwords (root on this node only)"},
     {"image", "the catalogue of cloud images and templates; downloads"},

@@ -43,7 +43,7 @@ static void read_part(char *part, struct storage_use *use, struct atl_buf *optio
     *equals = '\0';
     const char *key = atl_text_lower(atl_text_trim(part));
     const char *value = atl_text_trim(equals + 1);
-    if (strcmp(key, "file") == 0 || strcmp(key, "volume") == 0)
+    if (strcmp(key, "file") == 0 || strcmp(key, "volume") == 0 || strcmp(key, "path") == 0)
         use->volid = value;
     else if (strcmp(key, "size") != 0 && strcmp(key, "format") != 0)
         atl_buf_printf(options, ",%s=%s", key, value);
@@ -77,7 +77,7 @@ static void read_line(struct storage_uses *uses, char *line, struct storage_use 
     char *value = NULL;
     (void)atl_text_cut_comment(line);
     (void)atl_text_pair(line, &key, &value);
-    if (!names_volume(atl_text_lower(key)))
+    if (!names_volume(atl_text_lower(key)) && !(uses->with_devices && strncmp(key, "dev", 3) == 0))
         return;
     use.key = key;
     use.cdrom = strcmp(key, "cdrom") == 0;

@@ -33,6 +33,7 @@ struct storage_use {
 struct storage_uses {
     struct atl_arena *arena;
     const struct storage_config *config;
+    bool with_devices; /* also the devices that containers get */
     const struct storage_guest **guests;
     size_t guest_count;
     size_t guest_capacity;

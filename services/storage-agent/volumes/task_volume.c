@@ -9,6 +9,7 @@
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "content/volume_tasks.h"
+#include "disks/disks.h"
 #include "download/download.h"
 #include "storage.h"
 #include "transfer/source.h"
@@ -162,10 +163,27 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     return code;
 }
 
-const struct atl_task_type storage_task_types[] = {
-    {"imgdel", remove_volume},           {"imgcopy", copy_file},
-    {"volcopy", storage_copy_task},      {"volexport", storage_export_task},
-    {"volimport", storage_import_task},  {"prunebackups", storage_prune_task},
-    {"download", storage_download_task}, {"ociregistrypull", storage_download_task},
-    {"imageupdate", storage_update_task}};
+const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
+                                                   {"imgcopy", copy_file},
+                                                   {"volcopy", storage_copy_task},
+                                                   {"volexport", storage_export_task},
+                                                   {"volimport", storage_import_task},
+                                                   {"prunebackups", storage_prune_task},
+                                                   {"download", storage_download_task},
+                                                   {"ociregistrypull", storage_download_task},
+                                                   {"imageupdate", storage_update_task},
+                                                   {"diskinit", storage_disks_task},
+                                                   {"wipedisk", storage_disks_task},
+                                                   {"dircreate", storage_disks_task},
+                                                   {"dirremove", storage_disks_task},
+                                                   {"lvmcreate", storage_disks_task},
+                                                   {"lvmremove", storage_disks_task},
+                                                   {"lvmthincreate", storage_disks_task},
+                                                   {"lvmthinremove", storage_disks_task},
+                                                   {"zfscreate", storage_disks_task},
+                                                   {"zfsremove", storage_disks_task},
+                                                   {"zfsextend", storage_disks_task},
+                                                   {"zfsreplace", storage_disks_task},
+                                                   {"zfsattach", storage_disks_task},
+                                                   {"zfsscrub", storage_disks_task}};
 const size_t storage_task_type_count = ATL_COUNT(storage_task_types);

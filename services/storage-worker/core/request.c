@@ -37,6 +37,8 @@ static const struct verb {
     {"receive", VOLUME | SNAPSHOT | PIPE | CHANGES},
     {"export", VOLUME | SNAPSHOT | PIPE},
     {"import", VOLUME | PIPE | CHANGES},
+    {"read-disks", 0},
+    {"change-disks", VOLUME | CHANGES},
 };
 
 static const struct verb *find_verb(const char *name)

@@ -28,7 +28,8 @@ static const struct {
 } drivers[] = {{"nfs", worker_nfs},         {"cifs", worker_cifs},   {"glusterfs", worker_glusterfs},
                {"cephfs", worker_cephfs},   {"lvm", worker_lvm},     {"lvmthin", worker_lvmthin},
                {"rbd", worker_rbd},         {"iscsi", worker_iscsi}, {"iscsidirect", worker_iscsidirect},
-               {"zfspool", worker_zfspool}, {"zfs", worker_zfs},     {"btrfs", worker_btrfs}};
+               {"zfspool", worker_zfspool}, {"zfs", worker_zfs},     {"btrfs", worker_btrfs},
+               {"disks", worker_node_disks}};
 
 static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
 {

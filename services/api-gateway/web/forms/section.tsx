@@ -264,6 +264,8 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
     const found = rows
         .filter((row) => Object.values(row).some((value) => toText(value).toLowerCase().includes(filter)))
         .sort(section.order ?? ((a, b) => order.compare(idOf(section, a), idOf(section, b))));
+    if (rows.length === 0 && (!section.layout || section.empty))
+        return <Empty title={t('noEntries')} text={section.empty} />;
     if (section.layout)
         return (
             <>
@@ -275,7 +277,6 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
             </>
         );
     const shown = found.slice(0, limit);
-    if (rows.length === 0) return <Empty title={t('noEntries')} text={section.empty} />;
     return (
         <div class="card section-list">
             <Table

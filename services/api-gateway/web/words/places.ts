@@ -26,6 +26,7 @@ export const t = words(
         network: 'Network',
         system: 'System',
         backupStores: 'Backup stores',
+        disks: 'Disks',
     },
     {
         summary: '요약',
@@ -51,5 +52,6 @@ export const t = words(
         network: '네트워크',
         system: '시스템',
         backupStores: '백업 저장소',
+        disks: '디스크',
     },
 );

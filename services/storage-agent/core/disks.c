@@ -1,0 +1,179 @@
+/* See disks.h. */
+#include "core/disks.h"
+
+#include <string.h>
+
+#include "atoll/disk/v1/disk.atl.h"
+#include "atoll/storage/v1/storage.msg.h"
+#include "pure/codec.h"
+
+static bool is_equal(const char *text, const char *other)
+{
+    return text != NULL && other != NULL && strcmp(text, other) == 0;
+}
+
+static bool is_below(const char *path, const char *top)
+{
+    const size_t length = strlen(top);
+    return path != NULL && strncmp(path, top, length) == 0 && (path[length] == '\0' || path[length] == '/');
+}
+
+/* Returns the folder in which its files or devices appear. */
+static const char *folder_of(const struct storage_place *place, struct atl_arena *arena)
+{
+    if (is_equal(place->type, "dir"))
+        return atl_arena_format(arena, "/mnt/pve/%s", place->name);
+    return atl_arena_format(arena, is_equal(place->type, "zfspool") ? "/%s" : "/dev/%s", place->name);
+}
+
+static bool holds_storage(const struct storage_place *place, const struct storage_definition *storage,
+                          struct atl_arena *arena)
+{
+    const Atoll__Storage__V1__Config *settings = storage_settings(storage);
+    if (is_equal(place->type, "lvmthin"))
+        return is_equal(settings->vgname, place->group) && is_equal(settings->thinpool, place->name);
+    if (is_equal(place->type, "lvm"))
+        return is_equal(settings->vgname, place->name);
+    if (is_equal(place->type, "zfspool") && is_equal(storage->type_name, "zfspool"))
+        return is_below(settings->pool, place->name);
+    return is_below(storage->path, folder_of(place, arena));
+}
+
+void storage_disks_protect(const struct storage_uses *uses, const char *node,
+                           const struct storage_place *removed, Atoll__Disk__V1__Job *job)
+{
+    size_t capacity = 0;
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct storage_use *use = &uses->items[i];
+        /* The guest of another node can name a disk of a SAN only by its id. */
+        if (!is_below(use->volid, is_equal(use->guest->node, node) ? "/dev" : "/dev/disk/by-id"))
+            continue;
+        Atoll__Disk__V1__Label *label = pb_disk_label_new(uses->arena);
+        pb_disk_label_set_device(label, use->volid);
+        label->text =
+            atl_arena_format(uses->arena, "guest %" PRIu32 " uses it as %s", use->guest->vmid, use->key);
+        pb_disk_job_add_guests(job, uses->arena, &capacity, label);
+    }
+    for (size_t i = 0; i < uses->config->count; i++) {
+        const struct storage_definition *storage = &uses->config->storages[i];
+        const char *group = storage_settings(storage)->vgname;
+        if (group != NULL && (storage->shared || storage_is_on_node(storage, node)) &&
+            (removed == NULL || !holds_storage(removed, storage, uses->arena)))
+            pb_disk_job_add_groups(job, uses->arena, NULL, group);
+    }
+}
+
+enum atl_code storage_place_check_unused(const struct storage_place *place, const struct storage_uses *uses,
+                                         struct atl_error *err)
+{
+    const char *folder = folder_of(place, uses->arena);
+    const char *zvols = atl_arena_format(uses->arena, "/dev/zvol/%s", place->name);
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct storage_use *use = &uses->items[i];
+        const bool reaches =
+            is_equal(use->guest->node, place->node) || (use->storage != NULL && use->storage->shared);
+        const bool lies_there = use->storage != NULL
+                                    ? holds_storage(place, use->storage, uses->arena)
+                                    : is_below(use->volid, folder) ||
+                                          (is_equal(place->type, "zfspool") && is_below(use->volid, zvols));
+        if (reaches && lies_there)
+            return atl_fail(err, ATL_E_STATE, NULL, "'%s' is in use: guest %" PRIu32 " has '%s' as %s",
+                            place->name, use->guest->vmid, use->volid, use->key);
+    }
+    return ATL_OK;
+}
+
+static bool is_own_storage(const struct storage_place *place, const struct storage_definition *storage,
+                           struct atl_arena *arena)
+{
+    return storage != NULL && is_equal(storage->type_name, place->type) &&
+           holds_storage(place, storage, arena);
+}
+
+static void plan_nodes(const struct storage_place *place, const struct atl_list *nodes,
+                       struct atl_arena *arena, Atoll__Disk__V1__Work *work)
+{
+    work->update = pb_storage_update_request_new(arena);
+    work->update->config = pb_storage_config_new(arena);
+    work->update->config->nodes = atl_list_to_text(nodes, arena);
+    pb_storage_update_request_set_storage(work->update, place->name);
+}
+
+static Atoll__Storage__V1__Config *settings_of(const struct storage_place *place, struct atl_arena *arena)
+{
+    Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
+    pb_storage_config_set_nodes(settings, place->node);
+    pb_storage_config_set_content(settings, "images,rootdir");
+    if (is_equal(place->type, "dir")) {
+        pb_storage_config_set_path(settings, folder_of(place, arena));
+        pb_storage_config_set_is_mountpoint(settings, "1");
+        pb_storage_config_set_content(settings, "backup,images,import,iso,rootdir,snippets,vztmpl");
+    } else if (is_equal(place->type, "zfspool")) {
+        pb_storage_config_set_pool(settings, place->name);
+    } else {
+        pb_storage_config_set_vgname(settings, place->name);
+        pb_storage_config_set_thinpool(settings, place->group != NULL ? place->name : NULL);
+    }
+    return settings;
+}
+
+enum atl_code storage_place_plan_add(const struct storage_place *place, const struct storage_config *config,
+                                     struct atl_arena *arena, Atoll__Disk__V1__Work *work,
+                                     struct atl_error *err)
+{
+    const struct storage_definition *storage = storage_config_find(config, place->name);
+    if (storage == NULL) {
+        work->create = pb_storage_create_request_new(arena);
+        work->create->config = settings_of(place, arena);
+        pb_storage_create_request_set_storage(work->create, place->name);
+        pb_storage_create_request_set_type(work->create, place->type);
+        return ATL_OK;
+    }
+    if (!is_own_storage(place, storage, arena) || storage->shared)
+        return atl_fail(err, ATL_E_EXISTS, "name", "storage '%s' already exists with other settings",
+                        place->name);
+    if (storage_is_on_node(storage, place->node))
+        return ATL_OK;
+    struct atl_list nodes = atl_list_from_text(storage->nodes, arena);
+    atl_list_add(&nodes, place->node, arena);
+    plan_nodes(place, &nodes, arena, work);
+    return ATL_OK;
+}
+
+void storage_place_plan_removal(const struct storage_place *place, const struct storage_config *config,
+                                struct atl_list nodes, struct atl_arena *arena, Atoll__Disk__V1__Work *work)
+{
+    const struct storage_definition *storage = storage_config_find(config, place->name);
+    if (!is_own_storage(place, storage, arena) || !storage_is_on_node(storage, place->node))
+        return;
+    if (storage->nodes != NULL)
+        nodes = atl_list_from_text(storage->nodes, arena);
+    atl_list_remove(&nodes, place->node);
+    if (nodes.count > 0 && !storage->shared) {
+        plan_nodes(place, &nodes, arena, work);
+        return;
+    }
+    work->remove = pb_storage_delete_request_new(arena);
+    pb_storage_delete_request_set_storage(work->remove, place->name);
+}
+
+char *storage_pool_tree(const Atoll__Disk__V1__PoolStatus *pool, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    uint32_t depth = 0;
+    atl_buf_char(&text, '[');
+    for (size_t i = 0; i < pool->n_members; i++) {
+        const uint32_t next = i + 1 < pool->n_members ? pool->members[i + 1]->depth : 0;
+        atl_json_encode(&atl_msg_disk_v1_Member, &pool->members[i]->base, &text, NULL);
+        if (next > depth) {
+            text.length--; /* the closing brace */
+            atl_buf_text(&text, ",\"children\":[");
+            depth++;
+            continue;
+        }
+        for (; depth > next; depth--)
+            atl_buf_text(&text, "]}");
+        atl_buf_text(&text, i + 1 < pool->n_members ? "," : "");
+    }
+    return atl_arena_format(arena, "%s]", text.data);
+}

@@ -1,0 +1,36 @@
+/* The node's own disks. storage-worker reads and changes them; the agent knows the guests and the storages.
+ */
+#ifndef STORAGE_DISKS_DISKS_H
+#define STORAGE_DISKS_DISKS_H
+
+#include "core/disks.h"
+#include "storage.h"
+
+/* rpc_read.c, rpc_change.c */
+void storage_serve_disks(struct storage_agent *agent);
+atl_handler_fn storage_rpc_initialize_disk, storage_rpc_wipe_disk, storage_rpc_create_folder,
+    storage_rpc_remove_folder, storage_rpc_create_group, storage_rpc_remove_group,
+    storage_rpc_create_thin_pool, storage_rpc_remove_thin_pool, storage_rpc_create_pool,
+    storage_rpc_remove_pool, storage_rpc_scrub, storage_rpc_replace_member, storage_rpc_attach_member,
+    storage_rpc_extend_pool;
+
+/* Creates a job whose `extra` is a Work with this action. Returns NULL if the request has failed. */
+struct storage_job *storage_disks_job(struct storage_agent *agent, struct atl_request *request,
+                                      const ProtobufCMessage *input, const char *action,
+                                      Atoll__Disk__V1__Job **ret_request);
+/* Tells the request which disks the guests and storages use. `removed` may be NULL. Errors: a guest uses
+ * that. */
+ATL_MUST_CHECK enum atl_code storage_disks_add_users(struct storage_job *job,
+                                                     const struct storage_place *removed);
+
+/* task.c. Blocks. `changes` takes the node's lock for changes of disks. */
+ATL_MUST_CHECK enum atl_code storage_disks_send(Atoll__Disk__V1__Job *job, bool changes,
+                                                struct atl_arena *arena, Atoll__Disk__V1__Report **ret_report,
+                                                struct atl_error *err);
+/* The type of the task is the action of its job. */
+atl_task_fn storage_disks_task;
+
+/* schedule.c. Starts the scrubs that are due. */
+void storage_disks_start_scrubs(void *agent);
+
+#endif

@@ -1,0 +1,186 @@
+/* Folders on disks of their own. A systemd unit mounts each at boot. */
+#include <errno.h>
+#include <glob.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/disks/layout.h"
+#include "disks/disks.h"
+#include "io/fs.h"
+#include "io/random.h"
+#include "io/wait.h"
+
+#define UNITS             "/etc/systemd/system"
+#define PARTITION_TIMEOUT (30 * ATL_SECOND)
+
+enum { UNIT_MAX_BYTES = 64 << 10 };
+
+static bool has_systemd(void)
+{
+    return access("/run/systemd/system", F_OK) == 0;
+}
+
+enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error *err)
+{
+    glob_t found = {0};
+    (void)err;
+    (void)glob(UNITS "/mnt-pve-*.mount", 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        ATL_BUF_AT_EXIT struct atl_buf text = {0};
+        Atoll__Disk__V1__Folder *folder =
+            atl_fs_read(found.gl_pathv[i], UNIT_MAX_BYTES, NULL, &text, NULL) == ATL_OK
+                ? worker_mount_unit_read(text.data, text.length, disks->arena)
+                : NULL;
+        if (folder == NULL)
+            continue;
+        folder->unitfile = atl_arena_strdup(disks->arena, found.gl_pathv[i]);
+        pb_disk_report_add_folders(disks->report, disks->arena, NULL, folder);
+    }
+    globfree(&found);
+    return ATL_OK;
+}
+
+static const char *make_uuid(struct atl_arena *arena)
+{
+    uint16_t parts[8];
+    atl_random_bytes_or_abort(parts, sizeof parts);
+    return atl_arena_format(arena, "%04x%04x-%04x-4%03x-a%03x-%04x%04x%04x", parts[0], parts[1], parts[2],
+                            parts[3] & 0xfff, parts[4] & 0xfff, parts[5], parts[6], parts[7]);
+}
+
+static enum atl_code make_partition(struct worker_disks *disks, const char *disk, const char **ret_device,
+                                    struct atl_error *err)
+{
+    const bool ends_with_digit = strchr("0123456789", disk[strlen(disk) - 1]) != NULL;
+    const enum atl_code code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt",
+                                                "--new=1:0:0", "--typecode=1:8300", disk);
+    if (code != ATL_OK)
+        return code;
+    *ret_device = atl_arena_format(disks->arena, "%s%s1", disk, ends_with_digit ? "p" : "");
+    struct atl_wait wait = atl_wait_begin(PARTITION_TIMEOUT, 100 * ATL_MS);
+    do {
+        worker_disks_settle(disks);
+        if (access(*ret_device, F_OK) == 0)
+            return ATL_OK;
+        (void)!WORKER_DISKS_RUN(disks, NULL, "util-linux", "partx", "--add",
+                                disk); /* udev had the disk open */
+    } while (atl_wait_pause(&wait));
+    return atl_fail(err, ATL_E_IO, NULL, "the kernel does not show the new partition %s", *ret_device);
+}
+
+static enum atl_code mount_folder(struct worker_disks *disks, const char *device, const char *path,
+                                  const char *unit, struct atl_error *err)
+{
+    worker_disks_settle(disks);
+    if (has_systemd()) {
+        const enum atl_code code = WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload");
+        return code == ATL_OK ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "enable", "--now", unit)
+                              : code;
+    }
+    pb_disk_report_set_warning(disks->report,
+                               "systemd does not run, so nothing mounts the folder after a reboot");
+    return WORKER_DISKS_RUN(disks, err, "mount", "mount", "--mkdir", device, path);
+}
+
+static enum atl_code remove_unit(struct worker_disks *disks, const char *file, struct atl_error *err)
+{
+    const enum atl_code code = has_systemd() ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "disable",
+                                                                strrchr(file, '/') + 1)
+                                             : ATL_OK;
+    if (code == ATL_OK && unlink(file) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
+    return code == ATL_OK && has_systemd()
+               ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload")
+               : code;
+}
+
+static enum atl_code make_folder(struct worker_disks *disks, const char *path, const char *file, bool is_xfs,
+                                 struct atl_error *err)
+{
+    const Atoll__Disk__V1__Disk *disk = disks->report->disks[0];
+    const char *device = disk->devpath;
+    const char *uuid = make_uuid(disks->arena);
+    const char *unit = worker_mount_unit_write(disks->job->name, uuid, is_xfs ? "xfs" : "ext4", disks->arena);
+    enum atl_code code = disk->parent == NULL ? make_partition(disks, disk->devpath, &device, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = is_xfs
+                   ? WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-q", "-f", "-m",
+                                      atl_arena_format(disks->arena, "uuid=%s", uuid), device)
+                   : WORKER_DISKS_RUN(disks, err, "e2fsprogs", "mkfs.ext4", "-q", "-F", "-U", uuid, device);
+    if (code == ATL_OK)
+        code = atl_fs_replace(
+            file, unit, strlen(unit),
+            &(const struct atl_fs_replace_options){.mode = 0644, .sync = true, .sync_folder = true}, err);
+    if (code != ATL_OK)
+        return code;
+    code = mount_folder(disks, device, path, strrchr(file, '/') + 1, err);
+    if (code != ATL_OK)
+        (void)!remove_unit(disks, file, NULL);
+    return code;
+}
+
+/* A mount would hide the files of an existing folder. */
+enum atl_code worker_disks_create_folder(struct worker_disks *disks, struct atl_error *err)
+{
+    const char *name = disks->job->name;
+    const char *path = atl_arena_format(disks->arena, WORKER_FOLDERS "/%s", name);
+    const char *file =
+        atl_arena_format(disks->arena, UNITS "/%s", worker_mount_unit_name(name, disks->arena));
+    const bool is_xfs = disks->job->filesystem != NULL && strcmp(disks->job->filesystem, "xfs") == 0;
+    glob_t found = {0};
+    if (access(file, F_OK) == 0 || worker_find_mount(disks->call, path) != NULL)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "name: a file system is already mounted at '%s'", path);
+    const bool has_files = glob(atl_arena_format(disks->arena, "%s/*", path), 0, NULL, &found) == 0;
+    globfree(&found);
+    if (has_files)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "name: the folder '%s' is not empty", path);
+    enum atl_code code = is_xfs ? WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-V") : ATL_OK;
+    if (code == ATL_OK)
+        code = worker_disks_claim(disks, err);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    code = make_folder(disks, path, file, is_xfs, err);
+    if (code != ATL_OK) /* the disk was empty */
+        (void)!worker_disks_wipe_noted(disks, NULL);
+    return code;
+}
+
+static const char *find_device(struct worker_disks *disks, const Atoll__Disk__V1__Folder *folder)
+{
+    const char *const argv[] = {
+        "findmnt", "--noheadings", "--first-only", "--output=SOURCE", "--mountpoint", folder->path, NULL};
+    char *source = NULL;
+    if (worker_run(
+            disks->call,
+            &(const struct worker_tool){.argv = argv, .package = "util-linux", .timeout = PARTITION_TIMEOUT},
+            &source, NULL) != ATL_OK)
+        return folder->device;
+    return strsep(&source, "\n");
+}
+
+enum atl_code worker_disks_remove_folder(struct worker_disks *disks, struct atl_error *err)
+{
+    const Atoll__Disk__V1__Folder *folder = NULL;
+    enum atl_code code = worker_disks_folders(disks, err);
+    for (size_t i = 0; i < disks->report->n_folders; i++)
+        folder = strcmp(disks->report->folders[i]->name, disks->job->name) == 0 ? disks->report->folders[i]
+                                                                                : folder;
+    if (folder == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no disk for the folder '%s'",
+                        disks->job->name);
+    if (code == ATL_OK)
+        code = worker_disks_survey(disks, err);
+    if (code == ATL_OK)
+        worker_disks_note(disks, find_device(disks, folder), 1);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    if (worker_find_mount(disks->call, folder->path) != NULL)
+        code = WORKER_DISKS_RUN(disks, err, "mount", "umount", folder->path);
+    if (code == ATL_OK)
+        code = remove_unit(disks, folder->unitfile, err);
+    if (code != ATL_OK)
+        return code;
+    (void)rmdir(folder->path); /* it stays if it has files of its own */
+    return worker_disks_wipe_noted(disks, err);
+}

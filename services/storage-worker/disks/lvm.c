@@ -1,0 +1,142 @@
+/* Volume groups and thin pools. */
+#include "drivers/lvm.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "core/disks/reports.h"
+#include "disks/disks.h"
+
+enum { METADATA_MIN_MIB = 16, METADATA_MAX_MIB = 16000 };
+
+/* The report is empty on a node without LVM. */
+static enum atl_code read_report(struct worker_disks *disks, const char *command, const char *columns,
+                                 const char *option, char **ret_report, struct atl_error *err)
+{
+    const char *const words[] = {command,     "--noheadings", "--separator=|", "--units=b", "--nosuffix",
+                                 "--options", columns,        option,          NULL};
+    *ret_report = NULL;
+    return access("/sbin/lvm", X_OK) == 0 ? worker_lvm_run(disks->call, words, ret_report, err) : ATL_OK;
+}
+
+enum atl_code worker_disks_groups(struct worker_disks *disks, struct atl_error *err)
+{
+    char *report = NULL;
+    const enum atl_code code =
+        read_report(disks, "pvs", WORKER_PVS_COLUMNS, "--sort=vg_name,pv_name", &report, err);
+    disks->groups = disks->report->groups = worker_groups_read(report, disks->arena);
+    return code;
+}
+
+enum atl_code worker_disks_thin_pools(struct worker_disks *disks, struct atl_error *err)
+{
+    char *report = NULL;
+    const enum atl_code code =
+        read_report(disks, "lvs", WORKER_THIN_COLUMNS, "--select=segtype=thin-pool", &report, err);
+    worker_thin_pools_read(report, disks->arena, disks->report);
+    return code;
+}
+
+/* Errors: ATL_E_ABSENT. */
+static enum atl_code find_group(struct worker_disks *disks, const char *name,
+                                const Atoll__Disk__V1__Group **ret_group, struct atl_error *err)
+{
+    const enum atl_code code = disks->groups == NULL ? worker_disks_groups(disks, err) : ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < disks->groups->n_children; i++) {
+        *ret_group = disks->groups->children[i];
+        if (strcmp((*ret_group)->name, name) == 0)
+            return ATL_OK;
+    }
+    return code != ATL_OK ? code
+                          : atl_fail(err, ATL_E_ABSENT, NULL, "this node has no volume group '%s'", name);
+}
+
+/* LVM refuses a disk with a partition table, even an empty one. */
+enum atl_code worker_disks_create_group(struct worker_disks *disks, struct atl_error *err)
+{
+    const Atoll__Disk__V1__Group *group = NULL;
+    const char *name = disks->job->name;
+    enum atl_code code = worker_disks_claim(disks, err);
+    if (code == ATL_OK && find_group(disks, name, &group, NULL) == ATL_OK)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "name: volume group '%s' already exists", name);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    code = WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", disks->job->devices[0]);
+    worker_disks_settle(disks);
+    return code == ATL_OK ? WORKER_LVM(disks->call, err, "vgcreate", name, disks->job->devices[0]) : code;
+}
+
+/* The metadata gets 1 % of the disk, and another 1 % stays free so that it can grow. */
+enum atl_code worker_disks_create_thin_pool(struct worker_disks *disks, struct atl_error *err)
+{
+    const char *name = disks->job->name;
+    enum atl_code code = worker_disks_create_group(disks, err);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    uint64_t mib = (disks->report->disks[0]->size / 100) >> 20;
+    mib = mib < METADATA_MIN_MIB ? METADATA_MIN_MIB : mib;
+    const char *size =
+        atl_arena_format(disks->arena, "%" PRIu64 "m", mib < METADATA_MAX_MIB ? mib : METADATA_MAX_MIB);
+    code = WORKER_LVM(disks->call, err, "lvcreate", "--yes", "--type=thin-pool", "--extents=99%FREE",
+                      "--poolmetadatasize", size, "--name", name, name);
+    if (code != ATL_OK && WORKER_LVM(disks->call, NULL, "vgremove", "--force", name) == ATL_OK)
+        (void)!WORKER_LVM(disks->call, NULL, "pvremove", disks->job->devices[0]);
+    return code;
+}
+
+/* `own` volumes go with the group. */
+static enum atl_code check_removal(struct worker_disks *disks, const char *name, uint64_t own,
+                                   struct atl_error *err)
+{
+    const Atoll__Disk__V1__Group *group = NULL;
+    enum atl_code code = worker_disks_survey(disks, err);
+    if (code == ATL_OK)
+        code = find_group(disks, name, &group, err);
+    if (code != ATL_OK || group == NULL)
+        return code;
+    if (group->lvcount > own)
+        return atl_fail(err, ATL_E_CONFLICT, NULL,
+                        "volume group '%s' still has %" PRIu64 " volumes; remove them first", name,
+                        group->lvcount - own);
+    for (size_t i = 0; i < group->n_children; i++)
+        worker_disks_note(disks, group->children[i]->name, 0);
+    return ATL_OK;
+}
+
+static enum atl_code remove_group(struct worker_disks *disks, const char *name, struct atl_error *err)
+{
+    const enum atl_code code = WORKER_LVM(disks->call, err, "vgremove", name);
+    return code == ATL_OK ? worker_disks_wipe_noted(disks, err) : code;
+}
+
+enum atl_code worker_disks_remove_group(struct worker_disks *disks, struct atl_error *err)
+{
+    const enum atl_code code = check_removal(disks, disks->job->name, 0, err);
+    return code != ATL_OK || disks->job->only_checks ? code : remove_group(disks, disks->job->name, err);
+}
+
+enum atl_code worker_disks_remove_thin_pool(struct worker_disks *disks, struct atl_error *err)
+{
+    const Atoll__Disk__V1__Job *job = disks->job;
+    const Atoll__Disk__V1__ThinPool *pool = NULL;
+    enum atl_code code = worker_disks_thin_pools(disks, err);
+    for (size_t i = 0; job->volume_group != NULL && i < disks->report->n_thin_pools; i++)
+        if (strcmp(disks->report->thin_pools[i]->lv, job->name) == 0 &&
+            strcmp(disks->report->thin_pools[i]->vg, job->volume_group) == 0)
+            pool = disks->report->thin_pools[i];
+    if (code != ATL_OK)
+        return code;
+    if (pool == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no thin pool '%s' in that volume group",
+                        job->name);
+    if (pool->volumes > 0)
+        return atl_fail(err, ATL_E_CONFLICT, NULL,
+                        "thin pool '%s' still has %" PRIu64 " volumes; remove them first", pool->lv,
+                        pool->volumes);
+    code = job->wipes ? check_removal(disks, pool->vg, 1, err) : ATL_OK;
+    if (code != ATL_OK || job->only_checks)
+        return code;
+    code = WORKER_LVM(disks->call, err, "lvremove", "--yes",
+                      atl_arena_format(disks->arena, "%s/%s", pool->vg, pool->lv));
+    return code == ATL_OK && job->wipes ? remove_group(disks, pool->vg, err) : code;
+}

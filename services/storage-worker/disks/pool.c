@@ -1,0 +1,198 @@
+/* ZFS pools and their devices. Nothing here uses -f, so zpool still refuses what lowers the redundancy. */
+#include <string.h>
+#include <unistd.h>
+
+#include "core/disks/layout.h"
+#include "core/disks/reports.h"
+#include "disks/disks.h"
+
+#define REPORT_TIMEOUT (20 * ATL_SECOND)
+#define PACKAGE        "zfsutils-linux"
+
+static bool has_zfs(void)
+{
+    return access("/sys/module/zfs", F_OK) == 0;
+}
+
+enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, const char *const *argv, char **ret_output,
+                                   struct atl_error *err)
+{
+    const struct worker_tool tool = {
+        .argv = argv, .package = PACKAGE, .timeout = REPORT_TIMEOUT, .names_cause_first = true};
+    return worker_run(disks->call, &tool, ret_output, err);
+}
+
+enum atl_code worker_disks_pools(struct worker_disks *disks, struct atl_error *err)
+{
+    char *report = NULL;
+    if (!has_zfs())
+        return ATL_OK;
+    const enum atl_code code = worker_disks_ask_zfs(
+        disks, (const char *const[]){"zpool", "list", "-Hp", "-o", WORKER_ZPOOL_COLUMNS, NULL}, &report, err);
+    worker_pools_read(report, disks->arena, disks->report);
+    return code == ATL_OK && disks->report->n_pools > 0 ? worker_disks_read_schedules(disks, err) : code;
+}
+
+/* -L gives the kernel's names of the devices. */
+static enum atl_code read_status(struct worker_disks *disks, const char *flags, struct atl_error *err)
+{
+    const char *const argv[] = {"zpool", "status", flags, disks->job->name, NULL};
+    struct atl_error cause = {0};
+    char *report = NULL;
+    if (has_zfs() && worker_disks_ask_zfs(disks, argv, &report, &cause) != ATL_OK &&
+        strstr(cause.text, "no such pool") == NULL)
+        return atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
+    disks->report->pool = worker_pool_status_read(&report, disks->arena);
+    return disks->report->pool != NULL
+               ? ATL_OK
+               : atl_fail(err, ATL_E_ABSENT, NULL, "this node has no ZFS pool '%s'", disks->job->name);
+}
+
+enum atl_code worker_disks_pool(struct worker_disks *disks, struct atl_error *err)
+{
+    return read_status(disks, "-pP", err);
+}
+
+enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_labels *users,
+                                      struct atl_error *err)
+{
+    char *report = NULL;
+    const enum atl_code code =
+        has_zfs() ? worker_disks_ask_zfs(disks, (const char *const[]){"zpool", "status", "-pPL", NULL},
+                                         &report, err)
+                  : ATL_OK;
+    for (const Atoll__Disk__V1__PoolStatus *pool = NULL;
+         (pool = worker_pool_status_read(&report, disks->arena)) != NULL;)
+        for (size_t i = 0; i < pool->n_members; i++)
+            worker_labels_add(users, pool->members[i]->name,
+                              atl_arena_format(disks->arena, "it belongs to the ZFS pool '%s'", pool->name),
+                              disks->arena);
+    return code;
+}
+
+static enum atl_code run_with_devices(struct worker_disks *disks, const char **first, struct atl_error *err)
+{
+    const char **argv = NULL;
+    enum atl_code code = worker_pool_command(first, disks->job, disks->arena, &argv, err);
+    if (code == ATL_OK)
+        code = worker_disks_claim(disks, err);
+    if (code == ATL_OK) /* the job has the stable paths now */
+        code = worker_pool_command(first, disks->job, disks->arena, &argv, err);
+    if (code == ATL_OK && !disks->job->only_checks)
+        code = worker_disks_run(disks, PACKAGE, argv, err);
+    worker_disks_settle(disks);
+    return code;
+}
+
+enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_error *err)
+{
+    const Atoll__Disk__V1__Job *job = disks->job;
+    const char *first[] = {
+        "zpool",
+        "create",
+        "-o",
+        atl_arena_format(disks->arena, "ashift=%" PRIu32, job->has_ashift ? job->ashift : 12),
+        "-O",
+        atl_arena_format(disks->arena, "compression=%s", job->compression != NULL ? job->compression : "on"),
+        job->name,
+        NULL};
+    if (!has_zfs() && WORKER_DISKS_RUN(disks, NULL, "kmod", "modprobe", "zfs") != ATL_OK)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
+                        "this node has no ZFS; install the Debian packages zfs-dkms and " PACKAGE);
+    if (worker_disks_pool(disks, NULL) == ATL_OK)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "name: ZFS pool '%s' already exists", job->name);
+    return run_with_devices(disks, first, err);
+}
+
+enum atl_code worker_disks_extend(struct worker_disks *disks, struct atl_error *err)
+{
+    const enum atl_code code = worker_disks_pool(disks, err);
+    return code == ATL_OK
+               ? run_with_devices(disks, (const char *[]){"zpool", "add", disks->job->name, NULL}, err)
+               : code;
+}
+
+static enum atl_code check_expansion(struct worker_disks *disks, struct atl_error *err)
+{
+    const char *const argv[] = {"zpool",          "get", "-H", "-o", "value", "feature@raidz_expansion",
+                                disks->job->name, NULL};
+    char *state = NULL;
+    if (worker_disks_ask_zfs(disks, argv, &state, NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
+                        "the installed ZFS cannot expand a RAID-Z group; extend the pool with another group");
+    if (strncmp(state, "disabled", strlen("disabled")) == 0)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "the pool is too old to expand a RAID-Z group; run zpool upgrade first");
+    return ATL_OK;
+}
+
+static enum atl_code change_member(struct worker_disks *disks, const char *command, struct atl_error *err)
+{
+    const char *name = disks->job->member != NULL ? disks->job->member : "";
+    enum atl_code code = worker_disks_pool(disks, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Disk__V1__PoolStatus *pool = disks->report->pool;
+    size_t at = 0;
+    while (at < pool->n_members &&
+           (pool->members[at]->depth == 0 || strcmp(pool->members[at]->name, name) != 0))
+        at++;
+    if (at == pool->n_members)
+        return atl_fail(err, ATL_E_INVALID, NULL, "member: pool '%s' has no '%s'", pool->name, name);
+    const bool attaches = strcmp(command, "attach") == 0;
+    if (!pool->members[at]->leaf && !attaches)
+        return atl_fail(err, ATL_E_INVALID, NULL, "member: '%s' is a group; give one of its disks", name);
+    if (attaches && strncmp(name, "raidz", strlen("raidz")) == 0)
+        code = check_expansion(disks, err);
+    else if (!pool->members[at]->leaf) /* zpool names a mirror by one of its disks */
+        name = pool->members[at + 1]->name;
+    if (code == ATL_OK)
+        code = worker_disks_claim(disks, err);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    return WORKER_DISKS_RUN(disks, err, PACKAGE, "zpool", command, disks->job->name, name,
+                            disks->job->devices[0]);
+}
+
+enum atl_code worker_disks_replace(struct worker_disks *disks, struct atl_error *err)
+{
+    return change_member(disks, "replace", err);
+}
+
+enum atl_code worker_disks_attach(struct worker_disks *disks, struct atl_error *err)
+{
+    return change_member(disks, "attach", err);
+}
+
+/* zpool would unmount the other datasets before it fails at the root file system. */
+static enum atl_code check_not_root(struct worker_disks *disks, struct atl_error *err)
+{
+    const char *const argv[] = {"zfs",        "list",           "-Hr", "-t", "filesystem", "-o",
+                                "mountpoint", disks->job->name, NULL};
+    char *report = NULL;
+    const enum atl_code code = worker_disks_ask_zfs(disks, argv, &report, err);
+    for (char *path = NULL; worker_next_row(&report, &path, 1);)
+        if (strcmp(path, "/") == 0 || strcmp(path, "/boot") == 0)
+            return atl_fail(err, ATL_E_CONFLICT, NULL, "pool '%s' holds the node's file system %s",
+                            disks->job->name, path);
+    return code;
+}
+
+enum atl_code worker_disks_remove_pool(struct worker_disks *disks, struct atl_error *err)
+{
+    enum atl_code code = read_status(disks, "-pPL", err);
+    if (code == ATL_OK)
+        code = check_not_root(disks, err);
+    if (code == ATL_OK)
+        code = worker_disks_survey(disks, err);
+    for (size_t i = 0; code == ATL_OK && i < disks->report->pool->n_members; i++)
+        worker_disks_note(disks, disks->report->pool->members[i]->name, 2);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    const struct worker_tool tool = {.argv =
+                                         (const char *const[]){"zpool", "destroy", disks->job->name, NULL},
+                                     .package = PACKAGE,
+                                     .names_cause_first = true};
+    code = worker_run(disks->call, &tool, NULL, err);
+    return code == ATL_OK ? worker_disks_wipe_noted(disks, err) : code;
+}

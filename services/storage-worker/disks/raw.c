@@ -1,0 +1,215 @@
+/* Claims, initializes and wipes disks. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "core/disks/reports.h"
+#include "disks/disks.h"
+#include "drivers/lvm.h"
+#include "io/fs.h"
+#include "io/wait.h"
+
+enum {
+    EDGE_BYTES = 4 << 20
+}; /* partition tables and the labels of ZFS, LVM and RAID lie this close to the ends */
+#define BUSY_TIMEOUT  (3 * ATL_SECOND)
+#define PROBE_TIMEOUT (30 * ATL_SECOND)
+
+void worker_disks_settle(struct worker_disks *disks)
+{
+    if (access("/run/udev/control", F_OK) == 0) /* a later step fails if udev is too late */
+        (void)!WORKER_DISKS_RUN(disks, NULL, "udev", "udevadm", "settle", "--timeout=60");
+}
+
+/* The kernel refuses this while anything has claimed the device or a partition, in any namespace. */
+static enum atl_code open_alone(const Atoll__Disk__V1__Disk *disk, int access, int *ret_fd,
+                                struct atl_error *err)
+{
+    int error = 0;
+    struct atl_wait wait = atl_wait_begin(BUSY_TIMEOUT, 100 * ATL_MS);
+    do {
+        *ret_fd = open(disk->devpath, access | O_EXCL | O_CLOEXEC);
+        error = *ret_fd < 0 ? errno : 0;
+    } while (error == EBUSY && atl_wait_pause(&wait));
+    if (error == EBUSY)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' is already in use: the kernel has claimed it",
+                        worker_disk_path(disk));
+    return error == 0 ? ATL_OK
+                      : atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", disk->devpath, strerror(error));
+}
+
+static enum atl_code check_unclaimed(const Atoll__Disk__V1__Disk *disk, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    return open_alone(disk, O_RDONLY, &fd, err);
+}
+
+/* lsblk repeats what udev saw last. Another node or a guest may have written to the disk since. */
+static enum atl_code check_signatures(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
+                                      struct atl_error *err)
+{
+    const char *const argv[] = {"partx", "--show", "--noheadings", disk->devpath, NULL};
+    const char *const wipefs[] = {"wipefs", "--noheadings", "--output=TYPE", disk->devpath, NULL};
+    struct worker_tool tool = {.argv = wipefs, .package = "util-linux", .timeout = PROBE_TIMEOUT};
+    char *report = NULL;
+    const enum atl_code code = worker_run(disks->call, &tool, &report, err);
+    if (code != ATL_OK)
+        return code;
+    bool has_table = false;
+    for (char *type = NULL; worker_next_row(&report, &type, 1);) {
+        const bool is_table =
+            strcmp(type, "gpt") == 0 || strcmp(type, "PMBR") == 0 || strcmp(type, "dos") == 0;
+        if (type[0] != '\0' && (!is_table || disk->parent != NULL))
+            return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' is not empty (%s); wipe it first",
+                            worker_disk_path(disk), type);
+        has_table = has_table || is_table;
+    }
+    tool.argv = argv;
+    if (has_table && worker_run(disks->call, &tool, &report, NULL) == ATL_OK && report[0] != '\0')
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' has partitions; wipe it first",
+                        worker_disk_path(disk));
+    return ATL_OK;
+}
+
+static enum atl_code find_disk(struct worker_disks *disks, size_t index, bool needs_empty,
+                               struct atl_error *err)
+{
+    Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, disks->job->devices[index]);
+    if (disk == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a disk of this node",
+                        disks->job->devices[index]);
+    for (size_t i = 0; i < disks->report->n_disks; i++)
+        if (disks->report->disks[i] == disk)
+            return atl_fail(err, ATL_E_INVALID, NULL, "devices: '%s' is given twice", disk->devpath);
+    disks->job->devices[index] = worker_disk_path(disk);
+    pb_disk_report_add_disks(disks->report, disks->arena, NULL, disk);
+    return worker_disk_check(disk, needs_empty, err);
+}
+
+enum atl_code worker_disks_claim(struct worker_disks *disks, struct atl_error *err)
+{
+    enum atl_code code = worker_disks_survey(disks, err);
+    for (size_t i = 0; code == ATL_OK && i < disks->job->n_devices; i++) {
+        code = find_disk(disks, i, true, err);
+        if (code == ATL_OK)
+            code = check_unclaimed(disks->report->disks[i], err);
+        if (code == ATL_OK)
+            code = check_signatures(disks, disks->report->disks[i], err);
+    }
+    return code;
+}
+
+enum atl_code worker_disks_initialize(struct worker_disks *disks, struct atl_error *err)
+{
+    const char *uuid = disks->job->uuid != NULL ? disks->job->uuid : "R"; /* a random one */
+    enum atl_code code = worker_disks_claim(disks, err);
+    if (code == ATL_OK && disks->report->disks[0]->parent != NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk: '%s' is a partition", disks->job->devices[0]);
+    if (code != ATL_OK || disks->job->only_checks)
+        return code;
+    code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt", "--disk-guid", uuid,
+                            disks->job->devices[0]);
+    worker_disks_settle(disks);
+    return code;
+}
+
+/* --- wiping --- */
+
+static enum atl_code zero_edges(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
+                                struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    const size_t size = disk->size < EDGE_BYTES ? (size_t)disk->size : EDGE_BYTES;
+    const void *zeros = atl_arena_array(disks->arena, uint8_t, size);
+    const enum atl_code code = open_alone(disk, O_WRONLY, &fd, err);
+    worker_expect(PROBE_TIMEOUT);
+    if (code != ATL_OK)
+        return code;
+    const off_t end = lseek(fd, 0, SEEK_END); /* an extended partition is shorter than its table says */
+    const size_t length = end < (off_t)size ? (size_t)(end > 0 ? end : 0) : size;
+    if (!atl_fs_write_at(fd, 0, zeros, length) ||
+        !atl_fs_write_at(fd, (uint64_t)end - length, zeros, length) || fsync(fd) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write to '%s': %s", disk->devpath, strerror(errno));
+    return ATL_OK;
+}
+
+/* udev activates the volume groups on any disk, even those that nobody uses. */
+static enum atl_code deactivate_groups(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
+                                       struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && disks->groups != NULL && i < disks->groups->n_children; i++) {
+        const Atoll__Disk__V1__Group *group = disks->groups->children[i];
+        const char *device = group->children[0]->name;
+        if (group->lvcount > 0 && worker_disk_covers(disk, worker_disks_at(disks, device)))
+            code = WORKER_LVM(disks->call, err, "vgchange", "--activate=n", "--devices", device, group->name);
+    }
+    return code;
+}
+
+/* The partitions come first, or a new one at the same place would have the old content. */
+static enum atl_code wipe_disk(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
+                               struct atl_error *err)
+{
+    enum atl_code code = deactivate_groups(disks, disk, err);
+    if (code == ATL_OK)
+        code = check_unclaimed(disk, err);
+    for (size_t i = disks->all.n_entry; code == ATL_OK && i > 0; i--) {
+        const Atoll__Disk__V1__Disk *device = disks->all.entry[i - 1];
+        if (!worker_disk_covers(disk, device))
+            continue;
+        code = WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", "--force", device->devpath);
+        if (code == ATL_OK)
+            code = zero_edges(disks, device, err);
+        worker_disks_settle(disks);
+    }
+    if (code == ATL_OK && disk->parent == NULL) /* it fails if the disk had no partitions */
+        (void)!WORKER_DISKS_RUN(disks, NULL, "util-linux", "partx", "--delete", disk->devpath);
+    worker_disks_settle(disks);
+    return code;
+}
+
+enum atl_code worker_disks_wipe(struct worker_disks *disks, struct atl_error *err)
+{
+    enum atl_code code = worker_disks_survey(disks, err);
+    if (code == ATL_OK)
+        code = find_disk(disks, 0, false, err);
+    return code != ATL_OK || disks->job->only_checks ? code : wipe_disk(disks, disks->report->disks[0], err);
+}
+
+void worker_disks_note(struct worker_disks *disks, const char *path, size_t partitions)
+{
+    Atoll__Disk__V1__Disk *device = disks->job->wipes ? worker_disks_at(disks, path) : NULL;
+    Atoll__Disk__V1__Disk *whole = device != NULL ? worker_disks_find(&disks->all, device->parent) : NULL;
+    size_t count = 0;
+    bool are_others_blank = true;
+    for (size_t i = 0; whole != NULL && i < disks->all.n_entry; i++) {
+        const Atoll__Disk__V1__Disk *other = disks->all.entry[i];
+        if (other == whole || !worker_disk_covers(whole, other))
+            continue;
+        count++;
+        are_others_blank =
+            are_others_blank &&
+            (other == device || (other->used != NULL && strstr(other->used, "Solaris reserved") != NULL));
+    }
+    if (device != NULL)
+        pb_disk_report_add_disks(disks->report, disks->arena, NULL,
+                                 whole != NULL && count <= partitions && are_others_blank ? whole : device);
+}
+
+enum atl_code worker_disks_wipe_noted(struct worker_disks *disks, struct atl_error *err)
+{
+    if (disks->report->n_disks == 0)
+        return ATL_OK;
+    worker_disks_settle(disks);
+    disks->groups = NULL;
+    enum atl_code code = worker_disks_survey(disks, err);
+    for (size_t i = 0; code == ATL_OK && i < disks->report->n_disks; i++) {
+        const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, worker_disk_path(disks->report->disks[i]));
+        code = disk != NULL ? worker_disk_check(disk, false, err) : ATL_OK;
+        if (code == ATL_OK && disk != NULL)
+            code = wipe_disk(disks, disk, err);
+    }
+    return code;
+}
