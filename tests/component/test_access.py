@@ -27,7 +27,8 @@ FIRST_FORMAT = {  # accounts without stamps
 VALID_VALUES = {"vmid": "100", "userid": ADMIN, "sid": "vm:100", "size": "1G", "password": PASSWORD, "resources": "vm:100",
                 "fingerprint": ":".join(["00"] * 32), "address": "127.0.0.1", "path": "/name", "url": "http://127.0.0.1/name",
                 "target-endpoint": f"host=127.0.0.1,apitoken=PVEAPIToken={ADMIN}!name={SECRET}"}
-VALUES_BY_PATH = {"/change-owner": {"group": "vm/100"}, "/replication": {"id": "100-0"}}
+VALUES_BY_PATH = {"/change-owner": {"group": "vm/100"}, "/replication": {"id": "100-0"},
+                  "/disks/": {"disk": "/dev/null", "device": "/dev/null"}}
 
 
 def required_parameters(method: dict[str, Any]) -> dict[str, Any]:

@@ -68,7 +68,7 @@ class Words(unittest.TestCase):
         found = list(self.found())
         self.assertGreater(len(found), 60)
         with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(16) as pool:
-            for name, text in (("id_ed25519.pub", SSH_KEY), ("atoll.keyring", "[client.atoll]\n")):
+            for name, text in (("id_ed25519.pub", SSH_KEY), ("id_ed25519", "key\n"), ("atoll.keyring", "[client.atoll]\n")):
                 with open(os.path.join(folder, name), "w", encoding="utf-8") as key:
                     key.write(text)
             answers = pool.map(lambda one: is_known(one[1], folder, one[2]), found)  # each waits for a node, a little
