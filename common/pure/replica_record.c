@@ -128,6 +128,21 @@ const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, 
     return list.length > 0 ? atl_arena_strndup(arena, list.data, list.length) : "";
 }
 
+void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size,
+                                struct atl_arena *arena)
+{
+    size_t capacity = 0;
+    char *rest = size > 0 ? atl_arena_strndup(arena, text, size) : NULL;
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        char *end = line[0] == '[' ? strpbrk(line, ":]") : NULL;
+        if (end == NULL || *end != ']')
+            continue;
+        *end = '\0';
+        if (strcmp(line + 1, "PENDING") != 0)
+            pb_replication_replica_add_snapshot(replica, arena, &capacity, line + 1);
+    }
+}
+
 bool atl_replica_follow_file(Atoll__Replication__V1__Record *record, const char *text, size_t size,
                              bool has_other_disks)
 {

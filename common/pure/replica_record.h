@@ -39,6 +39,9 @@ const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *
 const char **atl_replica_volumes_in(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena);
 /* Returns a text that differs for two files of a guest if a run would copy other volumes. */
 const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena);
+/* Adds the names of the snapshots in a guest's file to the replica. */
+void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size,
+                                struct atl_arena *arena);
 /*
  * Updates the record for a new file of the guest. The replica of a volume that the file no longer names
  * becomes unusable, because a later volume may get its id. Returns true if the record has changed.

@@ -15,9 +15,9 @@ from support.testbed_guests import LIMIT_S, Container, Vm, run_task
 from support.wait import wait_for_api
 
 VM, CT, BYSTANDER = 100, 101, 102
-# The guest never writes /dev/vdc, so its client has no lock. The container is in a namespace.
-DATA_DISKS = {"/dev/vdb": "vms/vm-100-disk-1", "/dev/vdd": "vms/vm-100-disk-3"}
-IMAGES = ("vms/vm-100-disk-0", "vms/vm-100-disk-2", "vms/tenant/vm-101-disk-0", *DATA_DISKS.values())
+# QEMU opens three disks itself, and the guest never writes the third. The fourth is in a namespace, so it is exported.
+DATA_DISKS = {"/dev/vdb": "vms/vm-100-disk-1", "/dev/vdd": "vms/tenant/vm-100-disk-0"}
+IMAGES = ("vms/vm-100-disk-0", "vms/vm-100-disk-2", "vms/vm-101-disk-0", *DATA_DISKS.values())
 DISK_KIB = 4096
 # Each round writes one block to both disks and to a copy in the guest's memory.
 WRITES = ("head -c 4096 /dev/urandom >/dev/block4k; for to in /dev/copy /dev/vdb /dev/vdd; do "
@@ -48,13 +48,13 @@ class Rbd(unittest.TestCase):
         ceph.run("rbd", "namespace", "create", "vms/tenant")
         cls.rest = rest = testbed.rest(3)
         rest.put("/cluster/options", ha="tick=3000")  # so that no watchdog resets a slow node
-        rest.post("/storage", storage="ceph", nodes="n1,n2", **settings)
-        rest.post("/storage", storage="tenant", content="images,rootdir", namespace="tenant", nodes="n1,n2", **settings)
+        rest.post("/storage", storage="ceph", content="images,rootdir", nodes="n1,n2", **settings)
+        rest.post("/storage", storage="tenant", namespace="tenant", nodes="n1,n2", **settings)
         size = DISK_KIB / (1 << 20)
         run_task(rest, 1, "qemu", vmid=VM, memory=128, agent="1", machine="q35", ostype="l26", serial0="socket", start=1,
                  boot="order=virtio0", virtio0=f"ceph:0,import-from=local:import/{os.path.basename(guests.DISK)}",
-                 virtio1=f"ceph:{size}", virtio2=f"ceph:{size}", virtio3=f"ceph:{size}")
-        run_task(rest, 1, "lxc", vmid=CT, memory=64, ostype="unmanaged", rootfs="tenant:0.03", start=1,
+                 virtio1=f"ceph:{size}", virtio2=f"ceph:{size}", virtio3=f"tenant:{size}")
+        run_task(rest, 1, "lxc", vmid=CT, memory=64, ostype="unmanaged", rootfs="ceph:0.03", start=1,
                  ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}")
         run_task(rest, 2, "qemu", vmid=BYSTANDER, memory=32, vga="none", virtio0=f"ceph:{size}", start=1)
         cls.vm, cls.ct = Vm(testbed, VM, WRITES), Container(testbed, CT, "")

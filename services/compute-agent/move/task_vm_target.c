@@ -255,7 +255,10 @@ static const char *path_here(const struct compute_machine *machine, const char *
     return NULL;
 }
 
-/* A new volume may be of another kind or format than the source's, or larger. */
+/*
+ * A new volume may be of another kind or format than the source's, or larger. This node may also reach a
+ * shared volume in another way: through the kernel, FUSE or QEMU's own driver.
+ */
 static const char *set_sources(struct target *target, const struct compute_machine *machine, const char *xml)
 {
     for (size_t i = 0; i < target->prepare->n_moving; i++) {
@@ -268,6 +271,9 @@ static const char *set_sources(struct target *target, const struct compute_machi
             volume.slice_bytes = planned->size_bytes;
         xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
     }
+    for (size_t i = 0; i < machine->volume_count; i++)
+        if (!compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
+            xml = compute_domain_set_source(xml, &machine->volumes[i], &target->worker.arena);
     return xml;
 }
 

@@ -1,5 +1,4 @@
 /* Replication: a guest that has come to this node takes over its replica. */
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -198,15 +197,10 @@ static enum atl_code drop_snapshots(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
-/* Other programs also take snapshots. Most put a time into the name, which a guest's snapshot cannot have. */
-static bool is_usual_name(const char *name)
-{
-    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
-    const size_t length = strspn(name, allowed);
-    return isalpha((unsigned char)name[0]) && name[length] == '\0' && length >= 2 && length <= 40;
-}
-
-/* The guest has deleted these since the last run. On ZFS they would block each rollback. */
+/*
+ * The guest has deleted these since the last run. On ZFS they would block each rollback. The snapshots of
+ * other programs stay.
+ */
 static enum atl_code delete_unlisted(struct compute_guest_task *guest,
                                      const Atoll__Replication__V1__Replica *replica,
                                      const struct compute_snapshots *snapshots, struct atl_error *err)
@@ -216,9 +210,9 @@ static enum atl_code delete_unlisted(struct compute_guest_task *guest,
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (compute_replica_describe(guest, replica->disk[i]->volid, &info, NULL) != ATL_OK)
             continue;
-        for (size_t k = 0; code == ATL_OK && k < info->n_snapshot_names; k++) {
-            const char *name = info->snapshot_names[k];
-            if (is_usual_name(name) && compute_snapshots_find(snapshots, name) == NULL)
+        for (size_t k = 0; code == ATL_OK && k < replica->n_snapshot; k++) {
+            const char *name = replica->snapshot[k];
+            if (has_snapshot(info, name) && compute_snapshots_find(snapshots, name) == NULL)
                 code = compute_guest_snapshot_volume(guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, info->volid, name,
                                                      err);
         }

@@ -177,6 +177,7 @@ static enum atl_code leave_replica(struct compute_guest_task *guest, const char 
     pb_replication_replica_copy_node(replica, guest->arena, guest->node);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, moved->has_time ? moved->time : atl_clock_wall_seconds());
+    atl_replica_note_snapshots(replica, guest->file.bytes, guest->file.size, guest->arena);
     replica->outdated = replica->has_outdated = moved->outdated;
     enum atl_code code = wait_for_adoption(guest, target, &record, err);
     for (size_t i = 0; code == ATL_OK && i < moved->n_disk; i++) {

@@ -169,6 +169,7 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
     pb_replication_replica_copy_node(replica, arena, sync->target);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, sync->time);
+    atl_replica_note_snapshots(replica, sync->guest->file.bytes, sync->guest->file.size, arena);
     if (sync->selected != NULL) { /* if the migration fails, the job runs again at once */
         pb_replication_replica_set_is_final(replica, true);
         pb_replication_replica_set_outdated(replica, true);

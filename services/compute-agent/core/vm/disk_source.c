@@ -114,6 +114,18 @@ static const char *find_disk(const char *xml, const char *alias)
     return found;
 }
 
+bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena)
+{
+    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", volume->name));
+    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
+    if (disk == NULL)
+        return false;
+    const char *element = atl_arena_strndup(arena, disk, (size_t)(alias - disk));
+    if (volume->network != NULL)
+        return strstr(element, "<disk type='network'") == element;
+    return compute_domain_names_path(element, volume->path);
+}
+
 const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
                                       struct atl_arena *arena)
 {
@@ -126,7 +138,7 @@ const char *compute_domain_set_source(const char *xml, const struct compute_volu
     if (tag_end == NULL || contains(disk, alias, "</disk>"))
         return xml;
     const bool is_file = !volume->block && volume->network == NULL && contains(disk, driver, "type='file'");
-    if (is_file && volume->slice_bytes == 0 &&
+    if (is_file && volume->slice_bytes == 0 && compute_domain_has_source(xml, volume, arena) &&
         contains(driver, source, atl_arena_format(arena, " type='%s'", volume->format)))
         return xml;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};

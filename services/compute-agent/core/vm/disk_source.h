@@ -16,9 +16,12 @@ char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
 /* Does a disk of the domain have this volume, as a file, a device or a network source? */
 bool compute_domain_names_volume(const char *xml, const char *volid, const char *path);
 
+/* Does the disk with the volume's drive name reach its data as this node would: by that path, or the network?
+ */
+bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena);
 /*
- * Gives the disk with the volume's drive name that volume as its source. Leaves a file of the same format to
- * the replacement of its path. Returns the new XML.
+ * Gives the disk with the volume's drive name that volume as its source. A file that has the path and the
+ * format already stays as it is. Returns the new XML.
  */
 const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
                                       struct atl_arena *arena);
