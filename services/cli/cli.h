@@ -154,9 +154,9 @@ const char *cli_json_text(const char *json, const char *key, struct atl_arena *a
  */
 ATL_MUST_CHECK enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport *transport,
                                              struct atl_arena *arena, struct atl_error *err);
-/* `qm importovf`: adds the settings and disks of the OVF file to the parameters. */
-ATL_MUST_CHECK enum atl_code cli_import_ovf(struct cli_args *args, struct atl_arena *arena,
-                                            struct atl_error *err);
+/* `qm import` and `qm importovf`: add the settings and disks of the machine to the parameters. */
+ATL_MUST_CHECK enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transport *transport,
+                                                struct atl_arena *arena, struct atl_error *err);
 
 /* `qm guest exec`: runs a program in a VM, waits as the options say, and prints the result. */
 ATL_MUST_CHECK enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *transport,

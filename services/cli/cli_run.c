@@ -140,12 +140,12 @@ static enum atl_code list_children(struct cli_args *args, const struct cli_trans
     return code == ATL_OK ? cli_print_answer(args, json.data, err) : code;
 }
 
-static int run_ovf_import(struct cli_args *args, const struct cli_transport *transport,
-                          const struct cli_commands *commands, struct atl_arena *arena)
+static int run_machine_import(struct cli_args *args, const struct cli_transport *transport,
+                              const struct cli_commands *commands, struct atl_arena *arena)
 {
     struct atl_error err = {0};
     const size_t given = args->count;
-    if (cli_import_ovf(args, arena, &err) != ATL_OK)
+    if (cli_import_machine(args, transport, arena, &err) != ATL_OK)
         return cli_report_error(&err, &(const struct atl_errors){0});
     if (!cli_link_flag(args, "dryrun", false))
         return run_method(args, transport, commands, arena);
@@ -179,8 +179,8 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         code = cli_vm_wait(args, transport, arena, &errors, &err);
     else if (form == CLI_FORM_MONITOR && cli_args_value(args, "command") == NULL)
         code = cli_vm_monitor(args, transport, arena, &errors, &err);
-    else if (form == CLI_FORM_OVF)
-        return run_ovf_import(args, transport, commands, arena);
+    else if (form == CLI_FORM_OVF || form == CLI_FORM_MACHINE)
+        return run_machine_import(args, transport, commands, arena);
     else
         return run_method(args, transport, commands, arena);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);

@@ -125,6 +125,7 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
     bool is_slow = job->is_slow || (job->driver != NULL && job->driver->is_backup_server);
     if (is_slow || job->driver == NULL) /* a job without a driver may visit all storages */
         storage_read_secrets(job->agent, &job->config, &job->arena);
+    is_slow = is_slow || (job->driver != NULL && job->driver->is_import_server);
     struct atl_pool *usual = is_slow ? job->agent->backup_pool : job->agent->pool;
     if (atl_pool_add(job->pool != NULL ? job->pool : usual, &job->pool_job, &err) == ATL_OK)
         return; /* the pool now owns the job */
@@ -158,7 +159,8 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
     if (job->code != ATL_OK)
         return job->code;
     if (storage_job_storage(job, job->volume.storage, STORAGE_CONTENTS) == ATL_OK &&
-        (job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
+        (job->driver->is_import_server ||
+         job->driver->is_backup_server != storage_volume_is_store_backup(&job->volume) ||
          (job->volume.is_plain && job->volume.format == STORAGE_QCOW2 &&
           !storage_type_has_chains(job->storage->type_name)) ||
          (job->volume.is_plain && job->volume.format == STORAGE_SUBVOL &&

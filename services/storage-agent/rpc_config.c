@@ -6,6 +6,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "backup/server.h"
 #include "core/secrets.h"
+#include "import/esxi.h"
 #include "pure/codec.h"
 #include "storage.h"
 #include "tree/txn.h"
@@ -21,6 +22,12 @@ static bool is_server(const char *type)
 {
     const struct storage_driver *driver = storage_driver_find(type);
     return driver != NULL && driver->is_backup_server;
+}
+
+static bool is_esxi(const char *type)
+{
+    const struct storage_driver *driver = storage_driver_find(type);
+    return driver != NULL && driver->is_import_server;
 }
 
 static const char *credential_path_of(struct storage_job *job, const struct storage_definition *storage)
@@ -186,7 +193,7 @@ static enum atl_code check_folders(struct storage_job *job, const char *type,
 static enum atl_code check_server_change(struct storage_job *job, const struct storage_definition *storage,
                                          const Atoll__Storage__V1__UpdateRequest *update)
 {
-    static const char *const names[] = {"server", "port", "fingerprint"};
+    static const char *const names[] = {"server", "port", "fingerprint", "skip-cert-verification"};
     if (update->config != NULL && update->config->password != NULL)
         return ATL_OK;
     for (size_t i = 0; i < ATL_COUNT(names); i++)
@@ -217,6 +224,8 @@ static void activate_new(struct storage_job *job)
     storage_health_forget(job->storage->id); /* an earlier attempt may have failed */
     job->code = job->extra != NULL ? storage_server_probe(job, job->extra)
                                    : job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK && job->driver->is_import_server)
+        job->code = storage_esxi_try(job->storage, &job->err);
     if (job->code == ATL_OK && job->driver->set_up != NULL)
         (void)!job->driver->set_up(job->storage, NULL); /* a share may be read-only */
 }
@@ -312,7 +321,7 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
     reply->type = atl_arena_strdup(&job->arena, storage != NULL ? storage->type_name : "");
     job->output = &reply->base;
     if (storage != NULL)
-        job->code = is_server(storage->type_name)
+        job->code = is_server(storage->type_name) || is_esxi(storage->type_name)
                         ? check_server_change(job, storage, update)
                         : check_folders(job, storage->type_name, storage, update->config, update->delete_);
     if (job->code == ATL_OK && storage != NULL && is_server(storage->type_name)) {
@@ -328,6 +337,8 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
             take_credential(job, credential_path_of(job, storage), update->config, update->delete_);
         job->input = &copy->base;
     }
+    if (job->credential != NULL && is_esxi(reply->type))
+        storage_esxi_forget(update->storage);
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else

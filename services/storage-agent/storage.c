@@ -5,6 +5,7 @@
 #include "atoll/image/v1/work.atl.h"
 #include "disks/disks.h"
 #include "download/download.h"
+#include "import/import.h"
 #include "io/log.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
@@ -203,6 +204,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     atl_tree_cache_on_change(agent->tree_cache, "storage.cfg", on_config_change, agent);
     storage_serve_snippets(agent);
     storage_serve_path(agent);
+    storage_serve_about(agent);
+    storage_serve_imports(agent);
     storage_serve_scans(agent);
     storage_serve_disks(agent);
     storage_serve_storage(agent);

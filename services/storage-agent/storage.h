@@ -136,6 +136,7 @@ const char *storage_address(const struct storage_agent *agent);
 /* Methods: rpc_node.c serves the service Storage, rpc_volume.c the service Volumes. */
 void storage_serve_snippets(struct storage_agent *agent); /* rpc_snippet.c */
 void storage_serve_path(struct storage_agent *agent);     /* rpc_path.c */
+void storage_serve_about(struct storage_agent *agent);    /* rpc_about.c */
 void storage_serve_scans(struct storage_agent *agent);    /* worker/rpc_scan.c */
 void storage_serve_storage(struct storage_agent *agent);
 void storage_serve_locks(struct storage_agent *agent); /* worker/rpc_lock.c */

@@ -208,7 +208,7 @@ class Others(unittest.TestCase):
 
     def test_imports_and_the_command_of_a_vm(self) -> None:
         self.addCleanup(shell, "qm destroy 220")
-        shell(f"mkdir ovf; cp {TOP}/services/cli/tests/corpus/fuzz_cli_ovf/appliance.ovf ovf; truncate -s 1M far.raw")
+        shell(f"mkdir ovf; cp {TOP}/common/import/tests/corpus/fuzz_ovf/appliance.ovf ovf; truncate -s 1M far.raw")
         self.assertIn("leads out of", error("ln -s ../far.raw ovf/disk.raw; qm importovf 220 ovf/appliance.ovf local", 2))
         self.assertIn("memory: 96\n", output("mv far.raw ovf/disk.raw; qm importovf 220 ovf/appliance.ovf local --dryrun"))
         self.assertRegex(output("qm importovf 220 ovf/appliance.ovf local --format qcow2; qm config 220"),

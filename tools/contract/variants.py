@@ -28,6 +28,7 @@ STORAGES = {
     "zfs": [*ANY, *"portal target pool iscsiprovider lio_tpg keyring blocksize sparse nowritecache zfs-base-path".split()],
     "btrfs": [*(name for name in IMAGES if name != "content-dirs"), "is_mountpoint", "nocow"],
     "pbs": PBS_SETTINGS,
+    "esxi": "server port username password fingerprint skip-cert-verification nodes disable content bwlimit".split(),
     "plugin": [*ANY, *"program shared path server port pool username password options snapshot-as-volume-chain".split()],
 }
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]

@@ -66,7 +66,7 @@ static const struct alias {
     {"qm", "rescan", "qemu rescan", "", 0},
     {"qm", "disk rescan", "qemu rescan", "", 0},
     {"qm", "importovf", "qemu create", "vmid manifest storage", CLI_FORM_OVF},
-    {"qm", "import", NULL, "export the VM as OVF and use qm importovf, or use qm disk import", 0},
+    {"qm", "import", "qemu create", "vmid source", CLI_FORM_MACHINE},
     {"qm", "enroll-efi-keys", NULL, "replace efidisk0 by a new one with pre-enrolled-keys=1", 0},
     {"qm", "cleanup", NULL, INTERNAL, 0},
     {"qm", "nbdstop", NULL, INTERNAL, 0},

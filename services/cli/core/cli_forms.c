@@ -352,8 +352,8 @@ static void print_result(json_object *data, struct atl_buf *out)
 
 bool cli_form_has_text(enum cli_form form)
 {
-    return form != CLI_FORM_NONE && form != CLI_FORM_OVF && form != CLI_FORM_MONITOR &&
-           form != CLI_FORM_PRUNE && form != CLI_FORM_TOKEN;
+    return form != CLI_FORM_NONE && form != CLI_FORM_OVF && form != CLI_FORM_MACHINE &&
+           form != CLI_FORM_MONITOR && form != CLI_FORM_PRUNE && form != CLI_FORM_TOKEN;
 }
 
 enum atl_code cli_form_print(enum cli_form form, const char *json, const struct cli_table_options *options,

@@ -31,8 +31,9 @@ enum cli_form {
     CLI_FORM_VERSION,   /* "pve-manager/9.0.0/ID (running kernel: ...)" */
     CLI_FORM_VERSIONS,  /* the same with --verbose */
     CLI_FORM_CHILDREN,  /* "Dr--d        100"; see cli_children.h */
-    CLI_FORM_OVF,       /* cli_import_ovf.c supplies the parameters */
-    CLI_FORM_WAIT,      /* cli_vm.c runs these two */
+    CLI_FORM_OVF,       /* cli_import_machine.c supplies the parameters of these two */
+    CLI_FORM_MACHINE,
+    CLI_FORM_WAIT, /* cli_vm.c runs these two */
     CLI_FORM_MONITOR,
     CLI_FORM_PRUNE, /* these two have the table of atoll, and options in cli_link.c */
     CLI_FORM_TOKEN,

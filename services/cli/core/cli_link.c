@@ -28,6 +28,14 @@ static const struct cli_link_option options[] = {
     {CLI_FORM_OVF, "storage", "NAME", NULL},
     {CLI_FORM_OVF, "format", "FORMAT", "Format of the new disks: raw, qcow2 or vmdk."},
     {CLI_FORM_OVF, "dryrun", NULL, "Print the settings, and do not create the VM."},
+    {CLI_FORM_OVF, "bridge", "NAME", "Add the network interfaces, and connect them to this bridge."},
+    {CLI_FORM_MACHINE, "source", "VOLUME", NULL},
+    {CLI_FORM_MACHINE, "storage", "NAME", "Storage for the new disks; required."},
+    {CLI_FORM_MACHINE, "format", "FORMAT", "Format of the new disks: raw or qcow2."},
+    {CLI_FORM_MACHINE, "bridge", "NAME", "Connect the network interfaces to this bridge."},
+    {CLI_FORM_MACHINE, "delete", "LIST", "Settings and drives to leave out."},
+    {CLI_FORM_MACHINE, "live-import", NULL, "Start the VM while its disks arrive."},
+    {CLI_FORM_MACHINE, "dryrun", NULL, "Print the settings, and do not create the VM."},
     {CLI_FORM_PRUNE, "dry-run", NULL, "Show the result, and remove nothing."},
     {CLI_FORM_PRUNE, "keep-all", NULL, "Keep all backups."},
     {CLI_FORM_PRUNE, "keep-last", "NUMBER", "Keep the newest backups."},
@@ -238,6 +246,9 @@ static const char *own_summary(enum cli_form form)
         return "Copies a disk image into a new volume of a virtual machine.";
     case CLI_FORM_OVF:
         return "Creates a virtual machine from an OVF file and the disk images beside it.";
+    case CLI_FORM_MACHINE:
+        return "Creates a virtual machine from an OVA or OVF volume, or from a machine on an esxi storage.\n"
+               "The options of qm create replace its settings.";
     case CLI_FORM_WAIT:
         return "Waits until a virtual machine has stopped.";
     case CLI_FORM_VERSION:

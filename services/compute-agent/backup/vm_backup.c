@@ -40,6 +40,8 @@ static const struct atl_task_type tasks[] = {{"qmbackup", compute_vm_task_backup
 static void attach_module(void)
 {
     compute_vm_hooks.restore = compute_vm_restore;
+    compute_vm_hooks.plan_live_import = compute_vm_plan_live_import;
+    compute_vm_hooks.run_live_import = compute_vm_run_live_import;
 }
 
 const struct compute_module compute_vm_backup_module = {.name = "vm-backup",

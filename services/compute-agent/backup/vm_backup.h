@@ -30,7 +30,9 @@ atl_handler_fn compute_vm_extract_config;
 
 /* --- vm_mover.c: atoll-backup-image and the servers of its disks --- */
 
-/* Describes the process for a job, in the arena. */
+/* These describe the process for a job, in the arena. The program lies beside this one. */
+struct atl_process_options compute_vm_helper_options(const char *program, const ProtobufCMessage *job,
+                                                     struct atl_arena *arena);
 struct atl_process_options compute_vm_mover_options(const Atoll__Backup__V1__ImageJob *job,
                                                     struct atl_arena *arena);
 
@@ -130,6 +132,41 @@ ATL_MUST_CHECK enum atl_code compute_vm_export_end(struct compute_vm_task *worke
 
 /* Closes the descriptors that QEMU has received. Call it last, when the guest runs again. */
 void compute_vm_export_close_files(struct compute_vm_task *worker);
+
+/* --- vm_live.c: a VM that runs while QEMU fills its volumes from an NBD server --- */
+
+struct compute_vm_live {
+    struct compute_vm_task *worker;
+    const char *drives; /* a list; their volumes are empty qcow2 images */
+    const char *source; /* for the log: "the backup" */
+    uint64_t limit_bytes_s;
+    /* Waits briefly. Errors: the server has ended; ATL_E_CANCELLED. */
+    enum atl_code (*step)(void *user, struct atl_error *err);
+    void *user;
+};
+
+/* Returns the format if the storage offers it. NULL selects the storage's default. */
+char *compute_vm_offered_format(struct compute_vm_task *worker, char *storage, const char *format);
+ATL_MUST_CHECK enum atl_code compute_vm_remove_preallocation(struct compute_vm_task *worker,
+                                                             const Atoll__Storage__V1__VolumeInfo *info,
+                                                             struct atl_error *err);
+/* Listens on "nbd-out.sock", where QEMU asks for the exports "drive-scsi0" and so on. The caller removes it.
+ */
+ATL_MUST_CHECK enum atl_code compute_vm_offer_socket(struct compute_vm_task *worker, int *ret_fd,
+                                                     struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct atl_error *err);
+/* Returns when the volumes are complete and flushed. */
+ATL_MUST_CHECK enum atl_code compute_vm_live_fill(const struct compute_vm_live *live, struct atl_error *err);
+
+/* --- vm_import_live.c: the hooks of vm/hooks.h --- */
+
+ATL_MUST_CHECK enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
+                                                         struct compute_vm_created_volumes *created,
+                                                         struct compute_vm_live_import *import,
+                                                         struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_run_live_import(struct compute_vm_task *worker,
+                                                        const struct compute_vm_live_import *import,
+                                                        struct atl_error *err);
 
 /* --- vm_restore_live.c --- */
 

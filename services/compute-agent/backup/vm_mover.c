@@ -57,19 +57,24 @@ int compute_vm_socket_connect(const char *path)
 
 /* --- the job --- */
 
-struct atl_process_options compute_vm_mover_options(const Atoll__Backup__V1__ImageJob *job,
-                                                    struct atl_arena *arena)
+struct atl_process_options compute_vm_helper_options(const char *program, const ProtobufCMessage *job,
+                                                     struct atl_arena *arena)
 {
     char self[PATH_MAX] = "";
     const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
     const char **argv = atl_arena_array(arena, const char *, 2);
-    argv[0] =
-        atl_arena_format(arena, "%.*s/atoll-backup-image", slash != NULL ? (int)(slash - self) : 0, self);
-    uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&job->base));
+    argv[0] = atl_arena_format(arena, "%.*s/%s", slash != NULL ? (int)(slash - self) : 0, self, program);
+    uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(job));
     return (struct atl_process_options){.argv = argv,
                                         .input = (const char *)input,
-                                        .input_size = protobuf_c_message_pack(&job->base, input),
+                                        .input_size = protobuf_c_message_pack(job, input),
                                         .capture = ERRORS_MAX};
+}
+
+struct atl_process_options compute_vm_mover_options(const Atoll__Backup__V1__ImageJob *job,
+                                                    struct atl_arena *arena)
+{
+    return compute_vm_helper_options("atoll-backup-image", &job->base, arena);
 }
 
 void compute_vm_mover_init(struct compute_vm_mover *mover, struct compute_vm_task *worker, const char *action,

@@ -55,32 +55,6 @@ static enum atl_code check_restore(struct compute_vm_task *worker, struct atl_er
 
 /* --- volumes --- */
 
-/* Returns the format if the storage offers it. NULL selects the storage's default. */
-static char *offered_format(struct compute_vm_task *worker, char *storage, const char *format)
-{
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
-    request.storage = storage;
-    if (format == NULL || atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,
-                                        &worker->arena, &output, NULL) != ATL_OK)
-        return NULL;
-    const Atoll__Storage__V1__CheckReply *reply = (const void *)output;
-    for (size_t i = 0; i < reply->n_format; i++)
-        if (strcmp(reply->format[i], format) == 0 && strcmp(format, "subvol") != 0)
-            return reply->format[i];
-    return NULL;
-}
-
-/* QEMU does not read an allocated cluster from the backing image, so the storage's preallocation must go. */
-static enum atl_code remove_preallocation(struct compute_vm_task *worker,
-                                          const Atoll__Storage__V1__VolumeInfo *info, struct atl_error *err)
-{
-    const char *size = atl_arena_format(&worker->arena, "%" PRIu64, info->size_bytes);
-    const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", info->path, size, NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = 5 * ATL_MINUTE};
-    return atl_process_run(&options, NULL, NULL, err);
-}
-
 /* *live_drives: NULL, or the list of the drives that QEMU fills. These need the format qcow2. */
 static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qemu__V1__RestoredDisk *restored,
                                 const char **live_drives, struct atl_error *err)
@@ -93,10 +67,10 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
     char size[24];
     atl_assert(disk != NULL);
     if (*live_drives != NULL && disk->drive != NULL && !disk->drive->ro && !disk->drive->snapshot)
-        request.format = offered_format(worker, restored->storage, "qcow2");
+        request.format = compute_vm_offered_format(worker, restored->storage, "qcow2");
     bool is_live = request.format != NULL;
     if (!is_live)
-        request.format = offered_format(worker, restored->storage, restored->format);
+        request.format = compute_vm_offered_format(worker, restored->storage, restored->format);
     request.storage = restored->storage;
     request.vmid = worker->spec->vmid;
     request.size_bytes = restored->size_bytes;
@@ -115,7 +89,7 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
     if (!is_live)
         return compute_vm_mover_open_image(mover, image, info->path, info->format, err);
     *live_drives = compute_list_add(*live_drives, disk->name, &worker->arena);
-    return remove_preallocation(worker, info, err);
+    return compute_vm_remove_preallocation(worker, info, err);
 }
 
 static enum atl_code fill_volumes(struct compute_vm_mover *mover, struct atl_error *err)

@@ -39,6 +39,13 @@ struct compute_vm_hooks {
     /* --- backup/; see backup/vm_backup.h --- */
     void (*restore)(struct compute_vm_module *qemu, struct atl_request *request,
                     const Atoll__Qemu__V1__CreateRequest *in);
+    /* Gives empty volumes to the drives of worker->file that can be imported while the guest runs. */
+    enum atl_code (*plan_live_import)(struct compute_vm_task *worker,
+                                      struct compute_vm_created_volumes *created,
+                                      struct compute_vm_live_import *import, struct atl_error *err);
+    /* Starts the guest, whose file has the lock `create`. Removes the lock when the volumes are complete. */
+    enum atl_code (*run_live_import)(struct compute_vm_task *worker,
+                                     const struct compute_vm_live_import *import, struct atl_error *err);
 };
 
 extern struct compute_vm_hooks compute_vm_hooks;

@@ -182,11 +182,27 @@ static void check_bridges(const struct create_op *create_op)
     }
 }
 
+static enum atl_code check_live_import(const struct create_op *create_op, struct atl_error *err)
+{
+    size_t count = 0;
+    const struct compute_drive *drives =
+        compute_drives(create_op->config, atl_request_arena(create_op->request), &count);
+    if (create_op->config->template_)
+        return atl_fail(err, ATL_E_INVALID, "live-restore", "a template cannot be started");
+    for (size_t i = 0; i < count; i++)
+        if (drives[i].drive->import_from != NULL)
+            return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, "live-restore", "it needs archive, or a drive with import-from");
+}
+
 static enum atl_code check_request(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_vm_module *qemu = create_op->qemu;
-    if (create_op->in->lock != NULL && (create_op->in->start || create_op->in->ha_managed))
+    if (create_op->in->lock != NULL &&
+        (create_op->in->start || create_op->in->live_restore || create_op->in->ha_managed))
         return atl_fail(err, ATL_E_INVALID, "lock", "a locked VM cannot be started or managed by HA");
+    if (create_op->in->live_restore && check_live_import(create_op, err) != ATL_OK)
+        return ATL_E_INVALID;
     enum atl_code code = compute_vm_check_lock_permission(qemu, create_op->request, create_op->in->lock, err);
     if (code == ATL_OK)
         code = compute_check_pool_permission(qemu->compute, create_op->request, create_op->in->pool, err);
@@ -259,7 +275,8 @@ void compute_vm_create_new(struct compute_vm_module *qemu, struct atl_request *r
     create_op->spec->config = create_op->config;
     create_op->spec->launch = launch;
     create_op->spec->lock = create_op->in->lock;
-    create_op->spec->has_start = create_op->in->has_start && create_op->in->start;
+    create_op->spec->has_start = create_op->in->start || create_op->in->live_restore;
+    pb_qemu_work_set_imports_live(create_op->spec, create_op->in->live_restore);
     create_op->spec->start = create_op->spec->has_start;
     create_op->spec->has_ha_managed = create_op->spec->ha_managed =
         create_op->in->has_ha_managed && create_op->in->ha_managed;

@@ -6,6 +6,7 @@
 #define COMPUTE_VM_TASK_H
 
 #include "atoll/qemu/v1/work.pb-c.h"
+#include "atoll/storage/v1/import.pb-c.h"
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
@@ -65,6 +66,12 @@ struct compute_vm_created_volumes {
     bool is_noted; /* each new volume goes into the note "loose" */
 };
 
+/* The disks that a new VM gets while it runs. */
+struct compute_vm_live_import {
+    const Atoll__Storage__V1__ReaderJob *job; /* NULL: there are none */
+    const char *drives;                       /* a list */
+};
+
 /*
  * Takes the tree lock for a resize or a change of the configuration, and checks the digest. Such a task sets
  * no lock in the file. If it is killed, the agent starts it again with its id in spec->upid; this function
@@ -82,6 +89,12 @@ ATL_MUST_CHECK enum atl_code compute_vm_create_volumes(struct compute_vm_task *w
                                                        Atoll__Qemu__V1__Config *config,
                                                        struct compute_vm_created_volumes *created,
                                                        struct atl_error *err);
+/* The same for one drive, which gets an empty volume. */
+ATL_MUST_CHECK enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker,
+                                                    const struct compute_drive *item,
+                                                    const struct compute_new_volume *new_volume,
+                                                    struct compute_vm_created_volumes *created,
+                                                    struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
                                                     const Atoll__Storage__V1__VolumeInfo **ret_info,
                                                     struct atl_error *err);

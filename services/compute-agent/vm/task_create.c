@@ -104,9 +104,24 @@ static enum atl_code grow_launched_disk(struct compute_vm_task *worker, struct a
     return ATL_OK;
 }
 
+/* Until its volumes are complete, the guest keeps the lock of a reservation. So a clean-up removes it. */
+static enum atl_code import_live(struct compute_vm_task *worker, const struct compute_vm_live_import *import,
+                                 const struct compute_vm_created_volumes *created, struct atl_error *err)
+{
+    const enum atl_code code = compute_vm_hooks.run_live_import(worker, import, err);
+    if (code == ATL_OK || compute_vm_read_config(worker, NULL) != ATL_OK ||
+        !compute_guest_lock_is(worker->file.main->state->lock, "create") ||
+        compute_vm_kill_qemu(worker, NULL) != ATL_OK)
+        return code;
+    compute_vm_release_devices(worker);
+    compute_vm_remove_run_dir(worker);
+    compute_guest_undo_create(&worker->guest, created->volumes, created->count);
+    return code;
+}
+
 /* Creates the volumes, fills in defaults and replaces the reservation with the real configuration. */
 static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
-                                 struct atl_error *err)
+                                 struct compute_vm_live_import *import, struct atl_error *err)
 {
     struct compute_file file;
     compute_file_new(&worker->arena, &file);
@@ -117,6 +132,8 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     compute_vm_log_ignored(worker, file.main->config);
     compute_vm_pin_machine(worker, file.main->config, NULL);
     enum atl_code code = compute_guest_download_image(worker->task, worker->spec->launch, err);
+    if (code == ATL_OK && worker->spec->imports_live)
+        code = compute_vm_hooks.plan_live_import(worker, created, import, err);
     if (code == ATL_OK)
         code = compute_vm_create_volumes(worker, file.main->config, created, err);
     if (code == ATL_OK)
@@ -127,6 +144,8 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
         code = fill_defaults(worker, err);
     if (code != ATL_OK)
         return code;
+    if (import->job != NULL)
+        file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
     code = compute_vm_write_config(worker, err);
     created->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
     return code;
@@ -137,6 +156,7 @@ enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec,
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_vm_created_volumes created = {0};
+    struct compute_vm_live_import import = {0};
     enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
     if (code == ATL_OK)
         code = compute_vm_read_config(&worker, err);
@@ -148,16 +168,19 @@ enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec,
         return compute_vm_hooks.receive_live(task, spec, size, err);
     if (worker.spec->incoming != NULL)
         return compute_vm_hooks.receive(&worker.guest, worker.spec->incoming, err);
-    code = build_guest(&worker, &created, err);
+    code = build_guest(&worker, &created, &import, err);
     if (code != ATL_OK) {
         if (!created.in_use)
             compute_guest_undo_create(&worker.guest, created.volumes, created.count);
         return code;
     }
+    code = import.job != NULL ? import_live(&worker, &import, &created, err) : ATL_OK;
+    if (code != ATL_OK)
+        return code;
     bool start = worker.spec->has_start && worker.spec->start;
     if (worker.spec->ha_managed) /* the HA manager starts it */
         return compute_ha_add(task, &compute_vm_kind, worker.spec->vmid, start, err);
-    if (!start)
+    if (!start || import.job != NULL)
         return ATL_OK;
     code = compute_vm_lock_guest(&worker, err);
     return code == ATL_OK ? compute_vm_start_guest(&worker, err) : code;

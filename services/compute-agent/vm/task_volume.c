@@ -60,9 +60,9 @@ static void set_drive_volume(struct compute_vm_task *worker, const struct comput
     item->drive->format = NULL; /* the volume name now implies the format */
 }
 
-static enum atl_code alloc_volume(struct compute_vm_task *worker, const struct compute_drive *item,
-                                  const struct compute_new_volume *new_volume,
-                                  struct compute_vm_created_volumes *created, struct atl_error *err)
+enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struct compute_drive *item,
+                                     const struct compute_new_volume *new_volume,
+                                     struct compute_vm_created_volumes *created, struct atl_error *err)
 {
     Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
     char storage[101];
@@ -187,7 +187,7 @@ enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Q
         if (code == ATL_OK && new_volume.import_from != NULL)
             code = import_volume(worker, &drives[i], &new_volume, created, err);
         else if (code == ATL_OK)
-            code = alloc_volume(worker, &drives[i], &new_volume, created, err);
+            code = compute_vm_alloc_drive(worker, &drives[i], &new_volume, created, err);
         if (code != ATL_OK)
             return code;
         compute_state_disk_store(config, &drives[i]);

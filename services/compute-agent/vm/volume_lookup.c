@@ -127,11 +127,13 @@ static void look_up_next(struct lookup *lookup)
 {
     for (; lookup->at < lookup->count; lookup->at++) {
         const Atoll__Qemu__V1__Drive *drive = lookup->drives[lookup->at].drive;
-        const struct atl_call_options options = {.deadline = 10 * ATL_SECOND};
+        const struct atl_call_options options = {.deadline =
+                                                     (drive->import_from != NULL ? 25 : 10) * ATL_SECOND};
         Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
         struct compute_new_volume fresh;
         char storage[101];
         path.volid = compute_drive_is_new(drive, &fresh) ? drive->import_from : drive->file;
+        pb_storage_path_request_set_to_import(&path, path.volid == drive->import_from);
         if (!compute_volume_storage(path.volid, storage, sizeof storage) ||
             (lookup->awaited != NULL && strcmp(path.volid, lookup->awaited) == 0) ||
             reuse_size(lookup, &lookup->drives[lookup->at]))

@@ -22,7 +22,7 @@ const char *storage_credential_path(const char *type, const char *id,
         return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.secret", id);
     if (strcmp(type, "zfs") == 0 && settings != NULL && settings->portal != NULL)
         return atl_arena_format(arena, STORAGE_ZFS_SECRETS "%s_id_rsa", settings->portal);
-    if (strcmp(type, "cifs") == 0 || strcmp(type, "plugin") == 0)
+    if (strcmp(type, "cifs") == 0 || strcmp(type, "plugin") == 0 || strcmp(type, "esxi") == 0)
         return atl_arena_format(arena, STORAGE_SECRETS "%s.pw", id);
     return NULL;
 }

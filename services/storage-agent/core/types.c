@@ -98,8 +98,9 @@ static const struct storage_type types[] = {
      KEYS("program"), STORAGE_DEVICES},
     {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, pbs_keys,
      pbs_fixed, STORAGE_DIRECT},
-    /* It has no driver. */
-    {.name = "esxi", .contents = BIT(STORAGE_IMPORT), .default_contents = BIT(STORAGE_IMPORT)},
+    {"esxi", BIT(STORAGE_IMPORT), BIT(STORAGE_IMPORT), 0, STORAGE_RAW,
+     KEYS(ANY_KEYS, "server", "port", "username", "password", "fingerprint", "skip-cert-verification"),
+     none_fixed, STORAGE_DIRECT},
 };
 
 const struct storage_type *storage_type_find(const char *name)

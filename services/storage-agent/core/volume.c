@@ -22,7 +22,7 @@ static const char *const format_texts[STORAGE_FORMATS] = {
     [STORAGE_OVF] = "ovf",       [STORAGE_SNIPPET] = "snippet", [STORAGE_VDI] = "vdi",
     [STORAGE_VHD] = "vhd",       [STORAGE_VHDX] = "vhdx",       [STORAGE_GZIP] = "gzip",
     [STORAGE_XZ] = "xz",         [STORAGE_ZSTD] = "zstd",       [STORAGE_BZIP2] = "bzip2",
-    [STORAGE_PBS_VM] = "pbs-vm", [STORAGE_PBS_CT] = "pbs-ct",
+    [STORAGE_PBS_VM] = "pbs-vm", [STORAGE_PBS_CT] = "pbs-ct",   [STORAGE_VMX] = "vmx",
 };
 
 /* The file extensions of each content type and their formats. Longer matches come first. */

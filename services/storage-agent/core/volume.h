@@ -52,6 +52,7 @@ enum storage_format {
     STORAGE_BZIP2,
     STORAGE_PBS_VM,
     STORAGE_PBS_CT,
+    STORAGE_VMX,
     STORAGE_FORMATS,
 };
 

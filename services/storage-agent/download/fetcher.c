@@ -1,8 +1,6 @@
 /* Runs atoll-fetch and reads its events; see download.h. */
 #include <errno.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include "atoll/image/v1/work.atl.h"
 #include "download/download.h"
@@ -90,23 +88,12 @@ static enum atl_code read_events(const uint8_t *bytes, size_t size, void *user, 
     return code;
 }
 
-/* The job may hold secrets, so it goes through a file in memory. Returns -1 after an error. */
-static int write_job(const Atoll__Image__V1__Fetch *job, struct atl_arena *arena)
-{
-    ATL_CLOSE_AT_EXIT int fd = memfd_create("fetch", MFD_CLOEXEC);
-    uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&job->base));
-    const size_t size = protobuf_c_message_pack(&job->base, packed);
-    if (fd < 0 || !atl_write_all(fd, packed, size) || lseek(fd, 0, SEEK_SET) != 0)
-        return -1;
-    return ATL_STEAL_FD(fd);
-}
-
 enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct atl_arena *arena,
                                   Atoll__Image__V1__FetchEvent **ret_result, struct atl_error *err)
 {
     const atl_ns now = atl_clock_monotonic();
     struct reader reader = {.fetcher = fetcher, .arena = arena, .started_at = now, .logged_at = now};
-    ATL_CLOSE_AT_EXIT int input = write_job(fetcher->job, arena);
+    ATL_CLOSE_AT_EXIT int input = storage_run_input(&fetcher->job->base);
     if (input < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot start the download: %s", strerror(errno));
     const char *const argv[] = {storage_run_sibling("atoll-fetch", arena), NULL};

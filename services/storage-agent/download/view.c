@@ -88,7 +88,8 @@ void storage_view_read_stock(struct storage_view *view, const struct storage_job
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
         op.storage = storage;
         op.driver = driver;
-        for (size_t k = 0; view->is_visible[i] && driver != NULL && k < ATL_COUNT(contents); k++)
+        for (size_t k = 0;
+             view->is_visible[i] && driver != NULL && driver->open != NULL && k < ATL_COUNT(contents); k++)
             if (storage_check_usable(storage, job->agent->node, contents[k], NULL, NULL) == ATL_OK)
                 (void)driver->list(storage, contents[k], 0, add_stock, &op,
                                    NULL); /* an inactive one has no files */

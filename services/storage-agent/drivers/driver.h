@@ -21,6 +21,10 @@ void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
 ATL_MUST_CHECK enum atl_code storage_read_image(int fd, enum storage_format format,
                                                 struct storage_image *ret_image, struct atl_error *err);
 
+/* The same for an image that begins at an offset. */
+ATL_MUST_CHECK enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
+                                                   struct storage_image *ret_image, struct atl_error *err);
+
 struct storage_usage {
     uint64_t total_bytes;
     uint64_t used_bytes;
@@ -133,6 +137,9 @@ struct storage_driver {
      * the functions that create or change disks and files.
      */
     bool is_backup_server;
+    /* It lists the machines of another hypervisor, and has only activate(), read_usage(), list() and sweep().
+     */
+    bool is_import_server;
     /*
      * Creates missing folders if the storage is configured to.
      * Errors: ATL_E_STATE "storage 'x' is not active: ..."

@@ -10,6 +10,7 @@
 #include "core/lun.h"
 #include "drivers/btrfs.h"
 #include "drivers/device.h"
+#include "drivers/esxi.h"
 #include "drivers/group.h"
 #include "drivers/luns.h"
 #include "drivers/mounted.h"
@@ -31,6 +32,8 @@ const struct storage_driver *storage_driver_find(const char *type)
         return NULL;
     if (storage_type_has_luns(type))
         return storage_driver_luns();
+    if (strcmp(type, "esxi") == 0)
+        return &storage_driver_esxi;
     if (known->access == STORAGE_SUBVOLUMES)
         return storage_driver_btrfs();
     if (known->access != STORAGE_DIRECT)
@@ -112,10 +115,16 @@ void storage_close_fd(int *fd)
 enum atl_code storage_read_image(int fd, enum storage_format format, struct storage_image *ret_image,
                                  struct atl_error *err)
 {
+    return storage_read_image_at(fd, 0, format, ret_image, err);
+}
+
+enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
+                                    struct storage_image *ret_image, struct atl_error *err)
+{
     static _Thread_local uint8_t head[STORAGE_IMAGE_HEAD];
     size_t length = 0;
     while (length < sizeof head) {
-        ssize_t got = pread(fd, head + length, sizeof head - length, (off_t)length);
+        ssize_t got = pread(fd, head + length, sizeof head - length, (off_t)(offset + length));
         if (got < 0 && errno == EINTR)
             continue;
         if (got < 0)

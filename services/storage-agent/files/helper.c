@@ -121,8 +121,9 @@ static const char *find_tool(const char *name, bool keeps_capabilities, struct a
     if (strcmp(name, "mkfs.ext4") == 0 || strcmp(name, keeps_capabilities ? "tar" : "qemu-img") == 0)
         return name;
     const char *slash = strrchr(name, '/');
-    return slash != NULL && strcmp(slash, "/atoll-fetch") == 0 ? storage_run_sibling("atoll-fetch", arena)
-                                                               : NULL;
+    if (slash == NULL || (strcmp(slash, "/atoll-fetch") != 0 && strcmp(slash, "/atoll-import") != 0))
+        return NULL;
+    return storage_run_sibling(slash + 1, arena);
 }
 
 static void on_tool_ended(const struct atl_process_end *end, void *user)

@@ -146,7 +146,7 @@ static void a_storage_that_cannot_be_added_is_refused_with_every_parameter_at_fa
     char id[] = "local";
     char fresh[] = "fresh";
     char type[] = "dir";
-    char esxi[] = "esxi";
+    char unknown[] = "drbd";
     char content[] = "images,none";
     char dirs[] = "iso=../up";
     char vgname[] = "vg0";
@@ -157,7 +157,7 @@ static void a_storage_that_cannot_be_added_is_refused_with_every_parameter_at_fa
                      ATL_E_EXISTS);
     assert_string_equal(bench->err.text, "storage ID 'local' already defined");
     request.storage = fresh;
-    request.type = esxi;
+    request.type = unknown;
     assert_int_equal(storage_config_add(&bench->config, &request, &bench->arena, &bench->change),
                      ATL_E_UNIMPLEMENTED);
     request.type = type;

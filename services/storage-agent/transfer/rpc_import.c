@@ -7,24 +7,36 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "import/import.h"
 #include "transfer/copy_job.h"
 #include "transfer/run.h"
 #include "transfer/source.h"
 
 /* --- copying, in a thread --- */
 
-/* Returns the storage for a temporary file, or NULL. copy->op is the id of the source's storage. */
+/* copy->op, in its arena. */
+struct origin {
+    const char *storage;          /* NULL: the source is a path */
+    struct storage_foreign *disk; /* NULL: the source is an image of its own */
+    const char *name;             /* of the source, for qemu-img */
+};
+
+static const char whole_file[] = "/proc/self/fd/3";
+
+/* Returns the storage for a temporary file, or NULL. */
 static const struct storage_definition *scratch_storage(const struct storage_copy *copy)
 {
+    const struct origin *origin = copy->op;
     if (copy->slot.device_bytes == 0)
         return copy->storage;
-    return copy->op != NULL ? storage_config_find(&copy->config, copy->op) : NULL;
+    return origin->storage != NULL ? storage_config_find(&copy->config, origin->storage) : NULL;
 }
 
 /* Replaces the source by its unpacked content, which goes into `scratch`. */
 static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slot *scratch,
                                    struct atl_error *err)
 {
+    struct origin *origin = copy->op;
     struct storage_usage usage = {0};
     enum storage_format named = STORAGE_RAW;
     const struct storage_definition *storage = scratch_storage(copy);
@@ -36,6 +48,7 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
         code = storage_driver_dir.receive(storage, scratch, err);
     const struct storage_unpack unpack = {.program = storage_format_to_text(copy->source_format),
                                           .from = copy->source,
+                                          .offset = origin->disk != NULL ? origin->disk->offset : 0,
                                           .to = scratch->fd,
                                           .free_bytes = usage.avail_bytes / 2, /* leave half for the volume */
                                           .limit_bytes_s = copy->limit_bytes_s,
@@ -46,6 +59,7 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
         return code;
     storage_close_fd(&copy->source);
     copy->source = ATL_STEAL_FD(scratch->fd);
+    origin->name = whole_file;
     char *ending = strrchr(copy->probed_name, '.');
     if (ending != NULL && storage_format_of_name(STORAGE_IMPORT, copy->probed_name, &named) &&
         storage_format_is_compressed(named))
@@ -67,9 +81,13 @@ static enum atl_code check_complete(struct storage_copy *copy, struct atl_error 
         (copy->source_format != STORAGE_QCOW2 && copy->source_format != STORAGE_VMDK))
         return ATL_OK;
     struct atl_error cause = {0};
-    const char *const argv[] = {
-        "qemu-img",        "check", "-q", "-f", storage_format_to_text(copy->source_format),
-        "/proc/self/fd/3", NULL};
+    const char *const argv[] = {"qemu-img",
+                                "check",
+                                "-q",
+                                "-f",
+                                storage_format_to_text(copy->source_format),
+                                ((const struct origin *)copy->op)->name,
+                                NULL};
     const struct storage_run run = {.argv = argv,
                                     .fds = &copy->source,
                                     .fd_count = 1,
@@ -92,7 +110,7 @@ static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *
     (void)snprintf(rate, sizeof rate, "%" PRIu64, copy->limit_bytes_s);
     const char *argv[14] = {"qemu-img", "convert", "-p", "-r", rate, "-f", from, "-O", to};
     size_t count = 9 + storage_copy_target_options(copy, argv + 9);
-    argv[count++] = "/proc/self/fd/3";
+    argv[count++] = ((const struct origin *)copy->op)->name;
     argv[count] = "/proc/self/fd/4";
     struct storage_run run = {
         .argv = argv, .fds = fds, .fd_count = 2, .cancel = &copy->cancel, .progress = &copy->progress};
@@ -105,7 +123,8 @@ static enum atl_code fill_volume(struct storage_copy *copy, struct atl_error *er
 {
     if (copy->source_format != STORAGE_QCOW2 || copy->slot.volume.format != STORAGE_QCOW2 ||
         copy->slot.device_bytes != 0 || copy->probed_name == NULL ||
-        !storage_source_is_trusted(copy->source) || !storage_source_is_plain_qcow2(copy->source))
+        ((const struct origin *)copy->op)->disk != NULL || !storage_source_is_trusted(copy->source) ||
+        !storage_source_is_plain_qcow2(copy->source))
         return convert_image(copy, err);
     struct storage_folder_copy control = {.cancel = &copy->cancel,
                                           .progress = &copy->progress,
@@ -132,14 +151,19 @@ static enum atl_code measure_volume(struct storage_copy *copy, struct atl_error 
 static void import_image(struct storage_copy *copy)
 {
     struct storage_slot scratch = {.fd = -1};
-    enum atl_code code = ATL_OK;
-    if (storage_format_is_compressed(copy->source_format))
+    struct origin *origin = copy->op;
+    struct storage_feed feed = {.disk = origin->disk, .cancel = &copy->cancel};
+    enum atl_code code =
+        origin->disk != NULL ? storage_feed_start(&feed, &copy->source, &origin->name, &copy->err) : ATL_OK;
+    if (code == ATL_OK && storage_format_is_compressed(copy->source_format))
         code = unpack_source(copy, &scratch, &copy->err);
     if (code == ATL_OK)
         code = check_complete(copy, &copy->err);
     if (code == ATL_OK)
         code = fill_volume(copy, &copy->err);
     storage_close_fd(&copy->source);
+    if (origin->disk != NULL)
+        code = storage_feed_finish(&feed, code, &copy->err);
     if (scratch.temporary[0] != '\0')
         storage_driver_dir.discard(scratch_storage(copy), &scratch);
     if (code == ATL_OK)
@@ -206,22 +230,34 @@ static enum atl_code read_source(const struct import_op *import_op, struct stora
     return ATL_OK;
 }
 
+static enum atl_code open_foreign_disk(struct storage_copy *copy, struct storage_foreign *disk,
+                                       struct atl_error *err)
+{
+    const enum atl_code code = storage_foreign_open(disk, &copy->source, err);
+    copy->source_format = disk->format;
+    copy->size_bytes = disk->size_bytes;
+    copy->probed_name = disk->member != NULL ? atl_arena_strdup(&copy->arena, disk->member) : NULL;
+    return code;
+}
+
 static void prepare_import(struct storage_job *job)
 {
     struct import_op *import_op = job->extra;
     struct storage_copy *copy = import_op->copy;
+    struct origin *origin = copy->op;
     struct storage_plan plan;
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK)
-        job->code = open_source(import_op, copy, &job->err);
-    if (job->code == ATL_OK)
+        job->code = origin->disk != NULL ? open_foreign_disk(copy, origin->disk, &job->err)
+                                         : open_source(import_op, copy, &job->err);
+    if (job->code == ATL_OK && origin->disk == NULL)
         job->code = read_source(import_op, copy, &job->err);
     copy->limit_bytes_s =
         storage_bandwidth_limit(copy->storage, STORAGE_CLONING,
                                 storage_bandwidth_limit(import_op->source_storage, STORAGE_CLONING, 0));
     import_op->options.size_bytes = copy->size_bytes;
     if (import_op->source_storage != NULL)
-        copy->op = atl_arena_strdup(&copy->arena, import_op->source_storage->id);
+        origin->storage = atl_arena_strdup(&copy->arena, import_op->source_storage->id);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(copy->storage, &import_op->options, &plan, &job->err);
     if (job->code == ATL_OK)
@@ -253,6 +289,30 @@ static void on_import_prepared(struct storage_job *job)
     storage_job_end(job);
 }
 
+/* The copy outlives the job, so a disk of another hypervisor refers to the copy's configuration. */
+static enum atl_code create_copy(struct storage_job *job, struct import_op *import_op)
+{
+    struct storage_copy *copy = storage_copy_new(job->agent, import_op->request->storage, &job->err);
+    if (copy == NULL)
+        return job->err.code;
+    struct origin *origin = atl_arena_new(&copy->arena, struct origin);
+    origin->name = whole_file;
+    copy->op = origin;
+    copy->import_vmid = import_op->request->vmid;
+    import_op->copy = copy;
+    if (!storage_foreign_is_disk(&job->config, import_op->request->source))
+        return ATL_OK;
+    origin->disk = atl_arena_new(&copy->arena, struct storage_foreign);
+    origin->disk->arena = &copy->arena;
+    origin->disk->volid = atl_arena_strdup(&copy->arena, import_op->request->source);
+    const enum atl_code code =
+        storage_foreign_find_disk(origin->disk, &copy->config, job->agent->node, &job->err);
+    import_op->source_storage = origin->disk->storage;
+    if (code != ATL_OK)
+        storage_copy_abandon(copy);
+    return code;
+}
+
 void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Storage__V1__ImportRequest *params = (const void *)input;
@@ -263,7 +323,8 @@ void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *inp
     import_op->request = params;
     import_op->options =
         (struct storage_alloc_options){.vmid = params->vmid, .format = params->format, .name = params->name};
-    if (params->source[0] != '/' && storage_job_volume(job, NULL, params->source, "source") == ATL_OK) {
+    if (params->source[0] != '/' && !storage_foreign_is_disk(&job->config, params->source) &&
+        storage_job_volume(job, NULL, params->source, "source") == ATL_OK) {
         import_op->source = job->volume;
         import_op->source_storage = job->storage;
         import_op->source_driver = job->driver;
@@ -274,13 +335,8 @@ void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *inp
     }
     if (job->code == ATL_OK)
         job->code = storage_job_storage(job, params->storage, STORAGE_IMAGES);
-    if (job->code == ATL_OK) {
-        import_op->copy = storage_copy_new(job->agent, params->storage, &job->err);
-        if (import_op->copy != NULL)
-            import_op->copy->import_vmid = params->vmid;
-        else
-            job->code = job->err.code;
-    }
+    if (job->code == ATL_OK)
+        job->code = create_copy(job, import_op);
     if (job->code != ATL_OK) {
         storage_job_fail(job);
         return;

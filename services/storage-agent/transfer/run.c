@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -151,6 +152,16 @@ const char *storage_run_sibling(const char *name, struct atl_arena *arena)
     char self[PATH_MAX] = "";
     const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
     return atl_arena_format(arena, "%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
+}
+
+int storage_run_input(const ProtobufCMessage *message)
+{
+    ATL_CLOSE_AT_EXIT int fd = memfd_create("job", MFD_CLOEXEC);
+    ATL_FREE_AT_EXIT uint8_t *packed = atl_alloc0(protobuf_c_message_get_packed_size(message) + 1);
+    const size_t size = protobuf_c_message_pack(message, packed);
+    if (fd < 0 || !atl_write_all(fd, packed, size) || lseek(fd, 0, SEEK_SET) != 0)
+        return -1;
+    return ATL_STEAL_FD(fd);
 }
 
 static Atoll__Storage__V1__FilesTool *describe_tool(const struct storage_run *run, struct atl_arena *arena)

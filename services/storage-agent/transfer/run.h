@@ -2,6 +2,7 @@
 #ifndef STORAGE_RUN_H
 #define STORAGE_RUN_H
 
+#include <protobuf-c/protobuf-c.h>
 #include <stdatomic.h>
 
 #include "io/process.h"
@@ -41,5 +42,8 @@ struct atl_process_options storage_run_options(const struct storage_run *run, st
                                                bool *ret_is_privileged);
 /* Returns the path of a program in the folder of this one. */
 const char *storage_run_sibling(const char *name, struct atl_arena *arena);
+/* Returns a file in memory with the packed message, which may hold secrets. Returns -1 and sets errno on
+ * failure. */
+int storage_run_input(const ProtobufCMessage *message);
 
 #endif

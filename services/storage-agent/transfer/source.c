@@ -16,7 +16,7 @@
 #include "io/wait.h"
 #include "transfer/run.h"
 
-enum { HOLE_BYTES = 4096, MARK_SIZE = 64 };
+enum { HOLE_BYTES = 4096, MARK_SIZE = 64, GZIP_WARNING = 2 };
 
 static enum atl_code read_sector(int fd, uint64_t offset, uint8_t ret_sector[STORAGE_SECTOR],
                                  struct atl_error *err)
@@ -30,19 +30,27 @@ static enum atl_code read_sector(int fd, uint64_t offset, uint8_t ret_sector[STO
 enum atl_code storage_source_probe(int fd, const char *name, enum storage_format *ret_format,
                                    uint64_t *ret_size_bytes, struct atl_error *err)
 {
-    off_t length = lseek(fd, 0, SEEK_END);
-    if (length <= 0)
+    const off_t length = lseek(fd, 0, SEEK_END);
+    const struct storage_part whole = {.fd = fd, .length = length > 0 ? (uint64_t)length : 0};
+    return storage_source_probe_part(&whole, name, ret_format, ret_size_bytes, err);
+}
+
+enum atl_code storage_source_probe_part(const struct storage_part *part, const char *name,
+                                        enum storage_format *ret_format, uint64_t *ret_size_bytes,
+                                        struct atl_error *err)
+{
+    if (part->length == 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is empty");
-    struct storage_ends ends = {.length = (uint64_t)length};
+    struct storage_ends ends = {.length = part->length};
     struct storage_image image = {0};
     enum storage_format format = STORAGE_RAW;
-    enum atl_code code = read_sector(fd, 0, ends.head, err);
-    if (code == ATL_OK && length >= STORAGE_SECTOR)
-        code = read_sector(fd, ends.length - STORAGE_SECTOR, ends.tail, err);
+    enum atl_code code = read_sector(part->fd, part->offset, ends.head, err);
+    if (code == ATL_OK && part->length >= STORAGE_SECTOR)
+        code = read_sector(part->fd, part->offset + ends.length - STORAGE_SECTOR, ends.tail, err);
     if (code == ATL_OK)
         code = storage_probe(&ends, name, &format, err);
     if (code == ATL_OK && storage_probe_head(ends.head) != NULL && !storage_format_is_compressed(format))
-        code = storage_read_image(fd, format, &image, err);
+        code = storage_read_image_at(part->fd, part->offset, format, &image, err);
     if (code != ATL_OK)
         return code;
     if (format == STORAGE_VHD && memcmp(ends.tail, "conectix", 8) != 0)
@@ -111,8 +119,11 @@ enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct 
     const char *const argv[] = {unpack->program, unpack->packs ? "-c" : "-dc",
                                 needs_bound ? "--memory=512MiB" : NULL, NULL};
     const struct storage_filter filter = {.input = unpack->from, .consume = write_unpacked, .user = &sink};
-    const struct storage_run run = {.argv = argv, .filter = &filter, .cancel = unpack->cancel};
-    if (lseek(unpack->from, 0, SEEK_SET) < 0)
+    const struct storage_run run = {.argv = argv,
+                                    .filter = &filter,
+                                    .cancel = unpack->cancel,
+                                    .good_status = unpack->offset > 0 ? GZIP_WARNING : 0};
+    if (lseek(unpack->from, (off_t)unpack->offset, SEEK_SET) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the image: %s", strerror(errno));
     enum atl_code code = storage_run(&run, err);
     if (code == ATL_OK && ftruncate(unpack->to, (off_t)sink.length) < 0)

@@ -14,6 +14,16 @@
 ATL_MUST_CHECK enum atl_code storage_source_probe(int fd, const char *name, enum storage_format *ret_format,
                                                   uint64_t *ret_size_bytes, struct atl_error *err);
 
+/* A range of a file, such as a member of an archive. */
+struct storage_part {
+    int fd;
+    uint64_t offset;
+    uint64_t length;
+};
+ATL_MUST_CHECK enum atl_code storage_source_probe_part(const struct storage_part *part, const char *name,
+                                                       enum storage_format *ret_format,
+                                                       uint64_t *ret_size_bytes, struct atl_error *err);
+
 /* Checks that the file begins as a tar archive, which may be compressed. Errors: ATL_E_INVALID, ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code storage_source_check_template(int fd, struct atl_error *err);
 
@@ -21,6 +31,7 @@ struct storage_unpack {
     const char *program; /* "gzip", "xz" and so on */
     bool packs;          /* compress instead */
     int from;
+    uint64_t offset;        /* of a gzip stream in an archive; other bytes may follow it */
     int to;                 /* an empty file; zeroes become holes */
     uint64_t free_bytes;    /* maximum number of bytes to write */
     uint64_t limit_bytes_s; /* 0: no limit */

@@ -4,6 +4,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
 #include "drivers/device.h"
+#include "import/import.h"
 #include "pure/storage_map.h"
 #include "transfer/copy_job.h"
 #include "volumes/rpc_replica.h"
@@ -104,6 +105,10 @@ static void find_volume(struct atl_request *request, const ProtobufCMessage *inp
     struct storage_job *job = storage_job_new(user, request, input, NULL);
     if (job == NULL)
         return;
+    if (params->to_import && !prepares && storage_foreign_is_disk(&job->config, params->volid)) {
+        storage_foreign_answer_path(job, params->volid);
+        return;
+    }
     if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK) {
         storage_job_fail(job);
         return;

@@ -5,4 +5,4 @@ target_link_libraries(atoll-backup-image PRIVATE atl_vma_image atl_pbs_place atl
   PkgConfig::IMAGE_NBD)
 atl_program(atoll-backup-image)
 install(TARGETS atoll-backup-image RUNTIME DESTINATION libexec/atoll)
-target_link_libraries(atoll-backup-image PRIVATE atl_nbd)
+target_link_libraries(atoll-backup-image PRIVATE atl_nbd_server)

@@ -6,23 +6,21 @@
  * before it connects. The only file of Atoll that it can write is its descriptor 3.
  */
 #include <errno.h>
-#include <grp.h>
-#include <linux/capability.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "atoll/image/v1/work.msg.h"
 #include "download/fetch/fetch.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "io/nobody.h"
 #include "pure/codec.h"
 
-enum { NOBODY = 65534, JOB_MAX_BYTES = 1 << 20 };
+enum { JOB_MAX_BYTES = 1 << 20 };
 #define PROGRESS_PERIOD (200 * ATL_MS)
 
 static void send_event(const Atoll__Image__V1__FetchEvent *event)
@@ -58,16 +56,10 @@ void storage_fetch_progress(struct storage_fetch *fetch, uint64_t done_bytes, ui
     send_event(&event);
 }
 
-/* A change between two users other than root keeps the capabilities, so they are cleared separately. */
 static enum atl_code drop_privileges(struct atl_error *err)
 {
-    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {0};
     const pid_t parent = getppid();
-    if (setgroups(0, NULL) != 0 || setresgid(NOBODY, NOBODY, NOBODY) != 0 ||
-        setresuid(NOBODY, NOBODY, NOBODY) != 0 || syscall(SYS_capset, &header, none) != 0 ||
-        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0 ||
-        prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0)
+    if (!atl_become_nobody() || prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "the download cannot give up its privileges: %s",
                         strerror(errno));
     return getppid() == parent ? ATL_OK : atl_fail(err, ATL_E_CANCELLED, NULL, "the task has ended");

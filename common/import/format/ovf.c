@@ -1,0 +1,308 @@
+/* Reads the machine of an OVF file; see ovf.h. */
+#include "import/format/ovf.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "pure/number.h"
+
+enum resource_type {
+    PROCESSOR = 3,
+    MEMORY = 4,
+    IDE_CONTROLLER = 5,
+    SCSI_CONTROLLER = 6,
+    NIC = 10,
+    CD_DRIVE = 15,
+    DVD_DRIVE = 16,
+    DISK = 17,
+    OTHER_CONTROLLER = 20,
+    SERIAL_PORT = 21,
+    LOGICAL_DISK = 31,
+};
+
+enum { ITEMS_MAX = 1024, ADDRESS_MAX = 255 };
+
+struct reader {
+    const struct atl_xml *envelope;
+    const struct atl_xml *system;
+    const struct atl_xml *hardware;
+    const char *variant; /* the default of a file with several sizes of the machine, or "" */
+    struct atl_machine *machine;
+};
+
+static const char *text_of(const struct reader *r, const struct atl_xml *element, const char *name)
+{
+    return atl_xml_child_text(element, name, r->machine->arena);
+}
+
+/* Returns 0 for anything but a number. */
+static uint64_t number_of(const struct reader *r, const struct atl_xml *element, const char *name)
+{
+    uint64_t number = 0;
+    return atl_uint_from_text(text_of(r, element, name), &number) ? number : 0;
+}
+
+static bool is_true(const char *text)
+{
+    bool value = false;
+    return atl_bool_from_text(text, &value) && value;
+}
+
+/* Converts an amount in "byte * 2^20" or "MegaBytes" to bytes. Returns 0 if it is invalid. */
+static uint64_t convert_size(const char *amount, const char *units)
+{
+    static const char *const words[][2] = {
+        {"byte", "bytes"}, {"KiloBytes", "KB"}, {"MegaBytes", "MB"}, {"GigaBytes", "GB"}};
+    const char *power = strstr(units, "2^");
+    unsigned long exponent = power != NULL ? strtoul(power + 2, NULL, 10) : 64;
+    uint64_t value = 0;
+    for (size_t i = 0; i < ATL_COUNT(words); i++)
+        if (strcasecmp(units, words[i][0]) == 0 || strcasecmp(units, words[i][1]) == 0)
+            exponent = 10 * i;
+    if (!atl_uint_from_text(amount, &value) || exponent > 40 || value > (UINT64_MAX >> 1) >> exponent)
+        return 0;
+    return value << exponent;
+}
+
+static bool is_item(const struct reader *r, const struct atl_xml *element)
+{
+    if (strcmp(element->name, "Item") != 0 && strcmp(element->name, "StorageItem") != 0 &&
+        strcmp(element->name, "EthernetPortItem") != 0)
+        return false;
+    const char *bound = atl_xml_attribute(element, "bound");
+    if (strcmp(bound, "min") == 0 || strcmp(bound, "max") == 0)
+        return false;
+    const char *variants = atl_xml_attribute(element, "configuration");
+    if (variants[0] == '\0')
+        return true;
+    const size_t length = strlen(r->variant);
+    for (; *variants != '\0'; variants += strspn(variants, " ")) {
+        if (strcspn(variants, " ") == length && strncmp(variants, r->variant, length) == 0)
+            return true;
+        variants += strcspn(variants, " ");
+    }
+    return false;
+}
+
+/* --- disks --- */
+
+static bool read_controller(const struct reader *r, const char *id, struct atl_machine_disk *disk)
+{
+    const struct atl_xml *item = r->hardware->child;
+    while (item != NULL && (!is_item(r, item) || strcmp(text_of(r, item, "InstanceID"), id) != 0))
+        item = item->sibling;
+    const char *model = text_of(r, item, "ResourceSubType");
+    const uint64_t type = number_of(r, item, "ResourceType");
+    disk->controller = (uint32_t)(number_of(r, item, "Address") & ADDRESS_MAX);
+    disk->bus = type == IDE_CONTROLLER ? ATL_MACHINE_IDE : ATL_MACHINE_SATA;
+    if (type == SCSI_CONTROLLER || strcasecmp(model, "VirtioSCSI") == 0 ||
+        strcasecmp(model, "lsilogicsas") == 0) {
+        disk->bus = ATL_MACHINE_SCSI;
+        disk->model = model;
+    } else if (strstr(model, "nvme") != NULL || strstr(model, "NVMe") != NULL) {
+        disk->bus = ATL_MACHINE_NVME;
+    }
+    return type == IDE_CONTROLLER || type == SCSI_CONTROLLER || type == OTHER_CONTROLLER;
+}
+
+/* The capacity may be "${NAME}", which stands for the value of a property. */
+static uint64_t read_capacity(const struct reader *r, const struct atl_xml *source)
+{
+    const char *amount = atl_xml_attribute(source, "capacity");
+    const char *units = atl_xml_attribute(source, "capacityAllocationUnits");
+    if (strncmp(amount, "${", 2) == 0) {
+        const char *key = atl_arena_strndup(r->machine->arena, amount + 2, strcspn(amount + 2, "}"));
+        amount = atl_xml_attribute(atl_xml_find_by(r->envelope, "Property", "key", key), "value");
+    }
+    return convert_size(amount, units[0] != '\0' ? units : "byte");
+}
+
+static enum atl_code read_source(const struct reader *r, const struct atl_xml *source,
+                                 struct atl_machine_disk *disk, struct atl_error *err)
+{
+    const char *id = atl_xml_attribute(source, "diskId");
+    const char *reference = atl_xml_attribute(source, "fileRef");
+    disk->size_bytes = read_capacity(r, source);
+    if (atl_xml_attribute(source, "parentRef")[0] != '\0')
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' holds only the changes of another disk", id);
+    if (reference[0] == '\0' && disk->size_bytes == 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no valid size", id);
+    if (reference[0] == '\0')
+        return ATL_OK;
+    const struct atl_xml *file = atl_xml_find_by(r->envelope, "File", "id", reference);
+    if (file == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' needs the file '%s', which References lacks", id,
+                        reference);
+    disk->file = atl_xml_attribute(file, "href");
+    if (disk->file[0] == '\0' || disk->file[0] == '/' || strstr(disk->file, "://") != NULL ||
+        strstr(atl_arena_format(r->machine->arena, "/%s/", disk->file), "/../") != NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' must be a file beside the OVF file, not '%s'",
+                        id, disk->file);
+    if (atl_xml_attribute(file, "chunkSize")[0] != '\0')
+        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is split; join its parts and remove chunkSize",
+                        disk->file);
+    return ATL_OK;
+}
+
+static enum atl_code read_disk(const struct reader *r, const struct atl_xml *item, struct atl_error *err)
+{
+    const char *resource = text_of(r, item, "HostResource");
+    const char *slash = strrchr(resource, '/');
+    const struct atl_xml *source =
+        slash != NULL ? atl_xml_find_by(r->envelope, "Disk", "diskId", slash + 1) : NULL;
+    struct atl_machine_disk disk = {.unit = (uint32_t)(number_of(r, item, "AddressOnParent") & ADDRESS_MAX)};
+    if (source == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no entry in DiskSection", resource);
+    if (!read_controller(r, text_of(r, item, "Parent"), &disk))
+        return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no IDE, SCSI or SATA controller", resource);
+    const enum atl_code code = read_source(r, source, &disk, err);
+    return code == ATL_OK ? atl_machine_add_disk(r->machine, disk, err) : code;
+}
+
+/* --- other devices --- */
+
+static enum atl_code read_processors(const struct reader *r, const struct atl_xml *item,
+                                     struct atl_error *err)
+{
+    r->machine->processors = number_of(r, item, "VirtualQuantity");
+    r->machine->cores_per_socket = number_of(r, item, "CoresPerSocket");
+    if (r->machine->processors > 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, NULL, "cannot read the number of processors '%s'",
+                    text_of(r, item, "VirtualQuantity"));
+}
+
+static enum atl_code read_memory(const struct reader *r, const struct atl_xml *item, struct atl_error *err)
+{
+    const char *amount = text_of(r, item, "VirtualQuantity");
+    const char *units = text_of(r, item, "AllocationUnits");
+    r->machine->memory_mib = (convert_size(amount, units[0] != '\0' ? units : "MB") + (1 << 20) - 1) >> 20;
+    if (r->machine->memory_mib > 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, NULL, "cannot read the memory size '%s %s'", amount, units);
+}
+
+/* VirtualBox has the address only in its own section. */
+static enum atl_code read_nic(const struct reader *r, const struct atl_xml *item, struct atl_error *err)
+{
+    struct atl_machine_nic nic = {text_of(r, item, "ResourceSubType"), text_of(r, item, "Address"),
+                                  text_of(r, item, "Connection")};
+    const struct atl_xml *network = atl_xml_find(atl_xml_child(r->system, "Machine"), NULL, "Network");
+    size_t position = 0;
+    for (const struct atl_xml *adapter = network != NULL ? network->child : NULL; adapter != NULL;
+         adapter = adapter->sibling)
+        if (is_true(atl_xml_attribute(adapter, "enabled")) && position++ == r->machine->nic_count)
+            nic.mac = atl_xml_attribute(adapter, "MACAddress");
+    return atl_machine_add_nic(r->machine, nic, err);
+}
+
+static void warn_about_device(const struct reader *r, const struct atl_xml *item, uint64_t type)
+{
+    const char *model = text_of(r, item, "ResourceSubType");
+    const char *name = text_of(r, item, "ElementName");
+    const char *image = strrchr(text_of(r, item, "HostResource"), '/');
+    if ((type == CD_DRIVE || type == DVD_DRIVE) && image != NULL)
+        atl_machine_warn(r->machine, "cdrom-image-ignored", name,
+                         atl_xml_attribute(atl_xml_find_by(r->envelope, "File", "id", image + 1), "href"));
+    else if (strcmp(model, "vmware.vtpm") == 0)
+        atl_machine_warn(r->machine, "tpm-state-lost", "tpmstate0", NULL);
+    else if (strcmp(model, "vmware.pcipassthrough") == 0)
+        atl_machine_warn(r->machine, "device-ignored", name, NULL);
+}
+
+static enum atl_code read_item(const struct reader *r, const struct atl_xml *item, struct atl_error *err)
+{
+    const uint64_t type = number_of(r, item, "ResourceType");
+    switch (type) {
+    case PROCESSOR:
+        return read_processors(r, item, err);
+    case MEMORY:
+        return read_memory(r, item, err);
+    case NIC:
+        return read_nic(r, item, err);
+    case DISK:
+    case LOGICAL_DISK:
+        return read_disk(r, item, err);
+    case SERIAL_PORT:
+        r->machine->serial_count++;
+        return ATL_OK;
+    case 0:
+        return atl_fail(err, ATL_E_INVALID, NULL, "the item '%s' has no valid ResourceType",
+                        text_of(r, item, "ElementName"));
+    default:
+        warn_about_device(r, item, type);
+        return ATL_OK;
+    }
+}
+
+/* --- the system --- */
+
+static const char *vmware_setting(const struct reader *r, const char *key)
+{
+    return atl_xml_attribute(atl_xml_find_by(r->hardware, "Config", "key", key), "value");
+}
+
+/* The numbers of the standard are the last resort, because exporters often write "other". */
+static const char *read_ostype(const struct reader *r)
+{
+    const struct atl_xml *section = atl_xml_child(r->system, "OperatingSystemSection");
+    const char *const names[] = {atl_xml_attribute(section, "osType"), text_of(r, section, "OSType"),
+                                 text_of(r, section, "Description")};
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (atl_machine_ostype(names[i]) != NULL)
+            return atl_machine_ostype(names[i]);
+    const char *id = atl_arena_format(r->machine->arena, " %s ", atl_xml_attribute(section, "id"));
+    return strstr(" 36 79 80 82 83 84 85 93 94 95 96 99 100 101 106 107 108 109 ", id) != NULL ? "l26" : NULL;
+}
+
+static void read_system(const struct reader *r)
+{
+    struct atl_machine *machine = r->machine;
+    const struct atl_xml *virtualbox = atl_xml_child(r->system, "Machine");
+    machine->name = text_of(r, r->system, "Name");
+    if (machine->name[0] == '\0')
+        machine->name = atl_xml_attribute(r->system, "id");
+    machine->description = text_of(r, atl_xml_child(r->system, "AnnotationSection"), "Annotation");
+    machine->ostype = read_ostype(r);
+    machine->has_uefi =
+        strcasecmp(vmware_setting(r, "firmware"), "efi") == 0 ||
+        strncmp(atl_xml_attribute(atl_xml_find(virtualbox, NULL, "Firmware"), "type"), "EFI", 3) == 0;
+    machine->has_secure_boot = is_true(vmware_setting(r, "bootOptions.efiSecureBootEnabled"));
+}
+
+static enum atl_code find_system(struct reader *r, struct atl_error *err)
+{
+    if (strcmp(r->envelope->name, "Envelope") != 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the XML text is not OVF: it begins with <%s>",
+                        r->envelope->name);
+    r->system = atl_xml_find(r->envelope, NULL, "VirtualSystem");
+    if (r->system == NULL || atl_xml_find(r->envelope, r->system, "VirtualSystem") != NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "the file must describe exactly one VirtualSystem; export each machine by itself");
+    r->hardware = atl_xml_child(r->system, "VirtualHardwareSection");
+    if (r->hardware == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the VirtualSystem has no VirtualHardwareSection");
+    const struct atl_xml *variant = atl_xml_find_by(r->envelope, "Configuration", "default", "true");
+    r->variant =
+        atl_xml_attribute(variant != NULL ? variant : atl_xml_find(r->envelope, NULL, "Configuration"), "id");
+    return ATL_OK;
+}
+
+enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *machine, struct atl_error *err)
+{
+    struct reader r = {.envelope = envelope, .machine = machine};
+    size_t count = 0;
+    enum atl_code code = find_system(&r, err);
+    if (code != ATL_OK)
+        return code;
+    read_system(&r);
+    for (const struct atl_xml *item = r.hardware->child; code == ATL_OK && item != NULL;
+         item = item->sibling) {
+        if (++count > ITEMS_MAX)
+            return atl_fail(err, ATL_E_INVALID, NULL, "the machine has more than %d items", ITEMS_MAX);
+        if (is_item(&r, item))
+            code = read_item(&r, item, err);
+    }
+    return code;
+}

@@ -1,0 +1,100 @@
+/* Shared declarations of atoll-import. All functions block. */
+#ifndef STORAGE_IMPORT_READER_READER_H
+#define STORAGE_IMPORT_READER_READER_H
+
+#include <curl/curl.h>
+#include <stdatomic.h>
+
+#include "atoll/storage/v1/import.pb-c.h"
+#include "core/import/descriptor.h"
+#include "core/import/soap.h"
+#include "io/loop.h"
+#include "pure/buf.h"
+
+/* One thread at a time uses it, so the server gets one request at a time. */
+struct storage_reader {
+    const Atoll__Storage__V1__ReaderJob *job;
+    Atoll__Storage__V1__ReaderResult result;
+    struct atl_arena arena;
+    CURL *curl;
+    char fingerprint[32 * 3]; /* of the certificate that the server has shown */
+    const char *root_folder, *session_manager, *view_manager, *collector;
+    atl_ns logged_in_at;   /* 0: there is no session */
+    bool is_patient;       /* it also retries after a broken connection, and for longer */
+    bool has_told_of_wait; /* the log has a line about it */
+    atomic_bool is_ending; /* cancels requests and pauses */
+};
+
+/* Writes the result and ends the process. */
+_Noreturn void storage_reader_exit(struct storage_reader *reader, const struct atl_error *error);
+
+/* --- requests (http.c) --- */
+
+struct storage_reader_request {
+    const char *path;
+    const char *soap; /* the body of a POST; NULL: GET of a range */
+    uint64_t offset;
+    size_t size; /* of the range, or the limit for the answer */
+    struct atl_buf *answer;
+    /* The results. */
+    long status;
+    uint64_t file_bytes; /* from a Content-Range that begins at the offset; otherwise 0 */
+};
+
+/* Repeats the request while the server is busy. Any other status is a success. Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code storage_reader_send(struct storage_reader *reader,
+                                                 struct storage_reader_request *request,
+                                                 struct atl_error *err);
+
+/* --- the session (session.c). These log in when they have to. Errors: ATL_E_DENIED for a login; ATL_E_IO.
+ * --- */
+
+ATL_MUST_CHECK enum atl_code storage_reader_login(struct storage_reader *reader, struct atl_error *err);
+void storage_reader_logout(struct storage_reader *reader);
+
+struct storage_reader_query {
+    const char *datacenter; /* the id of the object to search in; NULL: everywhere */
+    const char *type;
+    const char *const *paths;
+};
+/* Adds the objects of a type with their properties. */
+ATL_MUST_CHECK enum atl_code storage_reader_retrieve(struct storage_reader *reader,
+                                                     const struct storage_reader_query *query,
+                                                     struct storage_soap_objects *objects,
+                                                     struct atl_error *err);
+/* Fills in the path and sends the request. The status is 200 or 206. Errors: also ATL_E_ABSENT, ATL_E_STATE.
+ */
+ATL_MUST_CHECK enum atl_code storage_reader_get(struct storage_reader *reader,
+                                                const Atoll__Storage__V1__EsxiFile *file,
+                                                struct storage_reader_request *request,
+                                                struct atl_error *err);
+
+/* --- disks (disk.c) --- */
+
+struct storage_reader_disk {
+    const Atoll__Storage__V1__EsxiFile *file;
+    const Atoll__Storage__V1__EsxiFile *flat;
+    struct storage_descriptor descriptor;
+};
+
+/* Reads the descriptor, which a running machine does not lock. */
+ATL_MUST_CHECK enum atl_code storage_reader_open_disk(struct storage_reader *reader,
+                                                      const Atoll__Storage__V1__EsxiFile *file,
+                                                      struct storage_reader_disk *ret_disk,
+                                                      struct atl_error *err);
+/* Replaces the content of `data` with exactly these bytes of the disk. */
+ATL_MUST_CHECK enum atl_code storage_reader_read_disk(struct storage_reader *reader,
+                                                      const struct storage_reader_disk *disk, uint64_t offset,
+                                                      size_t size, struct atl_buf *data,
+                                                      struct atl_error *err);
+
+/* --- the verbs; see ReaderJob in import.proto --- */
+
+typedef enum atl_code storage_reader_verb_fn(struct storage_reader *reader, struct atl_error *err);
+storage_reader_verb_fn storage_reader_ova, storage_reader_ovf;      /* package.c */
+storage_reader_verb_fn storage_reader_status;                       /* session.c */
+storage_reader_verb_fn storage_reader_list, storage_reader_machine; /* inventory.c */
+storage_reader_verb_fn storage_reader_disks;                        /* disk.c */
+storage_reader_verb_fn storage_reader_serve;                        /* serve.c */
+
+#endif

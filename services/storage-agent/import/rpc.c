@@ -1,0 +1,141 @@
+/* The services Imports and ImportSources; see import.proto. */
+#include <string.h>
+
+#include "atoll/storage/v1/import.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
+#include "import/esxi.h"
+#include "import/import.h"
+
+static struct storage_foreign *new_foreign(struct storage_job *job, const char *volid)
+{
+    struct storage_foreign *foreign = atl_arena_new(&job->arena, struct storage_foreign);
+    foreign->arena = &job->arena;
+    foreign->volid = volid;
+    job->extra = foreign;
+    job->pool = job->agent->fetch_pool;
+    return foreign;
+}
+
+/* --- the metadata --- */
+
+static void blame_volume(struct storage_job *job)
+{
+    if (job->code == ATL_E_INVALID && job->err.field[0] == '\0')
+        (void)atl_copy(job->err.field, sizeof job->err.field, "volume");
+}
+
+static void read_metadata(struct storage_job *job)
+{
+    Atoll__Storage__V1__ImportMetadata *metadata = NULL;
+    job->code = storage_foreign_describe(job->extra, &metadata, &job->err);
+    blame_volume(job);
+    if (job->code == ATL_OK)
+        job->output = &metadata->base;
+}
+
+static void rpc_get_metadata(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__ImportMetadataRequest *in = (const void *)input;
+    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    if (job == NULL)
+        return;
+    const char *prefix = atl_arena_format(&job->arena, "%s:", in->storage);
+    const bool is_id = in->volume[strcspn(in->volume, ":/")] == ':';
+    struct storage_foreign *machine =
+        new_foreign(job, is_id ? in->volume : atl_arena_format(&job->arena, "%s%s", prefix, in->volume));
+    if (strncmp(machine->volid, prefix, strlen(prefix)) != 0)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, NULL, "volume '%s' is not on storage '%s'", in->volume,
+                             in->storage);
+    else
+        job->code = storage_foreign_find_machine(machine, &job->config, job->agent->node, &job->err);
+    blame_volume(job);
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        storage_job_submit(job, read_metadata);
+}
+
+/* --- one disk --- */
+
+static void inspect_disk(struct storage_job *job)
+{
+    struct storage_foreign *disk = job->extra;
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    job->code = storage_foreign_open(disk, &fd, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    Atoll__Storage__V1__VolumeInfo *info = pb_storage_volume_info_new(&job->arena);
+    pb_storage_volume_info_set_volid(info, disk->volid);
+    pb_storage_volume_info_set_path(info, "");
+    pb_storage_volume_info_set_content(info, "import");
+    pb_storage_volume_info_set_format(info, storage_format_to_text(disk->format));
+    pb_storage_volume_info_set_storage_type(info, disk->storage->type_name);
+    info->size_bytes = disk->size_bytes;
+    job->output = &info->base;
+}
+
+void storage_foreign_answer_path(struct storage_job *job, const char *volid)
+{
+    job->code = storage_foreign_find_disk(new_foreign(job, volid), &job->config, job->agent->node, &job->err);
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        storage_job_submit(job, inspect_disk);
+}
+
+/* --- the disks of a live import --- */
+
+static void measure_disks(struct storage_job *job)
+{
+    Atoll__Storage__V1__ReaderJob *reader = job->extra;
+    Atoll__Storage__V1__ReaderResult *result = NULL;
+    job->code = storage_esxi_run(job->storage, reader, &job->arena, &result, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    pb_storage_reader_job_set_verb(reader, "serve");
+    pb_storage_reader_job_set_limit_bytes_s(reader,
+                                            storage_bandwidth_limit(job->storage, STORAGE_CLONING, 0));
+    reader->files = result->files;
+    reader->n_files = result->n_files;
+    job->output = &reader->base;
+}
+
+static enum atl_code add_disk(struct storage_job *job, const char *volid)
+{
+    struct storage_foreign disk = {.arena = &job->arena, .volid = volid};
+    const enum atl_code code = storage_foreign_find_disk(&disk, &job->config, job->agent->node, &job->err);
+    if (code != ATL_OK)
+        return code;
+    if (disk.file == NULL || (job->storage != NULL && job->storage != disk.storage))
+        return atl_fail(&job->err, ATL_E_INVALID, "volid", "the disks are not on one esxi storage");
+    job->storage = disk.storage;
+    if (job->extra == NULL)
+        job->extra = storage_esxi_job(disk.storage, "disks", &job->arena);
+    pb_storage_reader_job_add_files(job->extra, &job->arena, NULL, disk.file);
+    return ATL_OK;
+}
+
+static void rpc_locate_disks(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__LocateDisksRequest *in = (const void *)input;
+    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    if (job == NULL)
+        return;
+    if (in->n_volid == 0)
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "volid", "name at least one disk");
+    for (size_t i = 0; job->code == ATL_OK && i < in->n_volid; i++)
+        job->code = add_disk(job, in->volid[i]);
+    job->pool = job->agent->fetch_pool;
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        storage_job_submit(job, measure_disks);
+}
+
+void storage_serve_imports(struct storage_agent *agent)
+{
+    static const struct atl_handler imports[] = {{"GetImportMetadata", rpc_get_metadata}};
+    static const struct atl_handler sources[] = {{"LocateDisks", rpc_locate_disks}};
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Imports, imports, ATL_COUNT(imports), agent);
+    atl_bus_serve(agent->bus, &atl_svc_storage_v1_ImportSources, sources, ATL_COUNT(sources), agent);
+}

@@ -1,0 +1,1 @@
+<Envelope><Body><R><returnval><token>1</token><objects><obj type="Folder">f</obj><propSet><name>name</name><val>a</val></propSet><propSet><name>parent</name><val>f</val></propSet></objects></returnval></R></Body></Envelope>
