@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Imports of OVA and OVF files, and of the machines of an imitated ESXi host."""
 import gzip
-import itertools
 import json
 import random
 import socket
@@ -73,7 +72,8 @@ class ImportCase(unittest.TestCase):
 
     def assert_nothing_is_left(self) -> None:
         wait_for_api("the guest to go", 90, lambda: not self.rest.get(env.path("qemu")))
-        self.assertEqual([path for path in self.local.rglob("*") if not path.is_dir() and "import" not in path.parts], [])
+        wait_for_api("its files to go", 60,
+                     lambda: all(path.is_dir() or "import" in path.parts for path in self.local.rglob("*")))
         self.assertEqual(env.qemu_pids(), [])
         wait_for_api("atoll-import to end", 60, lambda: not env.run("pgrep", "-x", "atoll-import", check=False).stdout)
 
@@ -280,10 +280,9 @@ class Host(ImportCase):
         self.assertEqual(len(self.rest.get(env.path("storage", "esx", "content"))), 1)
 
     def refusal(self, settings: dict[str, Any]) -> str:
-        done = env.atoll("storage", "create", *itertools.chain(*((f"--{key}", str(value)) for key, value in settings.items())),
-                         check=False)
-        self.assertNotEqual(done.returncode, 0)
-        return done.stderr
+        with self.assertRaises(ApiError) as caught:
+            self.rest.post("/storage", **settings)
+        return str(caught.exception)
 
     def test_a_tenant_needs_access_to_the_source(self) -> None:
         self.rest.post("/access/users", userid="ann@pve", password="a-long-password")

@@ -381,12 +381,23 @@ static void boot_start(void *self, uint32_t vmid)
 
 /* --- module --- */
 
+/* A live import replaces its reservation, but keeps the lock. A later reservation of the id has no `meta`. */
+static bool is_file_of_task(const struct atl_file *file, const Atoll__Qemu__V1__Work *task,
+                            struct atl_arena *arena)
+{
+    struct compute_file parsed;
+    if (compute_cleanup_is_reservation(file, task->reserved))
+        return true;
+    return task->imports_live && compute_file_read(file->bytes, file->size, arena, &parsed, NULL) == ATL_OK &&
+           parsed.main->state->meta != NULL;
+}
+
 static const ProtobufCMessage *build_cleanup_spec(const struct compute_leftover *leftover,
                                                   struct atl_arena *arena, void *user)
 {
     const Atoll__Qemu__V1__Work *old = (const Atoll__Qemu__V1__Work *)leftover->spec;
     /* A creation without new volumes has no keep list, so its clean-up must not remove any volume. */
-    bool may_have_volumes = old != NULL && compute_cleanup_is_reservation(leftover->file, old->reserved) &&
+    bool may_have_volumes = old != NULL && is_file_of_task(leftover->file, old, arena) &&
                             (old->incoming != NULL || compute_has_new_volumes(old->config));
     Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(user, NULL, leftover->vmid, arena);
     if (may_have_volumes)
