@@ -4,6 +4,7 @@ import { findGuest, resourcesOf } from '../app/resources';
 import { language } from '../app/settings';
 import { useLoad } from '../app/use-api';
 import type { Choice } from '../core/choice';
+import { isMachineFile } from '../core/machine-import';
 import { splitList, toText, type Field } from '../core/schema';
 import { formatBytes } from '../words/format';
 import { t } from '../words/forms';
@@ -27,12 +28,13 @@ export function nodeNames(): string[] {
         .sort();
 }
 
-/** Returns the storages of a node that accept a type of content. */
+/** Returns the storages of a node that accept a type of content. An ESXi host accepts none. */
 export function storageNames(node?: string, content?: string): string[] {
     const fitting = resourcesOf('storage').filter(
         (storage) =>
             (!node || storage.node === node) &&
-            (!content || splitList(storage.content ?? '').includes(content)),
+            (!content ||
+                (splitList(storage.content ?? '').includes(content) && storage.plugintype !== 'esxi')),
     );
     return [...new Set(fitting.map((storage) => storage.name))].sort();
 }
@@ -57,7 +59,10 @@ export async function volumeIds(node: string, content: string): Promise<string[]
     const read = (storage: string) =>
         call('GET /nodes/{node}/storage/{storage}/content', { node, storage, content }).catch(() => []);
     const volumes = (await Promise.all(storageNames(node, content).map(read))).flat();
-    return volumes.map((volume) => volume.volid ?? '').sort();
+    return volumes
+        .map((volume) => volume.volid ?? '')
+        .filter((volid) => content !== 'import' || !isMachineFile(volid))
+        .sort();
 }
 
 export async function bridgeNames(node?: string): Promise<string[]> {

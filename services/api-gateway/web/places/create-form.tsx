@@ -45,7 +45,7 @@ const keyInput = ({ kind }: Choice) => (kind === 'vm' ? 'sshkeys' : 'ssh-public-
 const isWindows = (values: Values) => values.preset?.startsWith('windows') ?? false;
 
 /** A user who may create guests only in pools gets the first of them. */
-function neededPool(vmid: string): string {
+export function neededPool(vmid: string): string {
     if (may(`/vms/${vmid}`, 'VM.Allocate')) return '';
     const paths = Object.keys(permissions.value ?? {});
     return (

@@ -12,6 +12,7 @@ import { Head, Tabs } from '../ui/parts';
 import { t as common } from '../words/common';
 import { formatBytes, formatTime } from '../words/format';
 import { t } from '../words/gallery';
+import { t as imports } from '../words/machine-import';
 import { onlineNodes, type Stock } from './create';
 import './create.css';
 
@@ -85,6 +86,12 @@ function vmShelves(props: Props): Shelf[] {
         tile(t('uploadIso'), t('fromComputer'), { action: 'upload', for: 'iso' }),
         tile(t('uploadDisk'), t('fromComputer'), { action: 'upload', for: 'import' }),
         tile(t('fromUrl'), t('byNode'), { action: 'download', for: 'iso' }),
+        {
+            title: imports('title'),
+            detail: imports('tileDetail'),
+            href: `/create/import?node=${props.stock.node}`,
+            words: 'esxi ovf',
+        },
     ];
     return [
         { title: t('cloudImages'), tiles: catalogueTiles(props) },
@@ -150,7 +157,7 @@ function MoreTemplates({ stock: { node, images } }: Props) {
     return <Note tone="info" text={t('loadAllWhy')} cure={{ label: t('loadAll'), run }} />;
 }
 
-function NodeChooser({ node }: { node: string }) {
+export function NodeChooser({ node }: { node: string }) {
     const nodes = onlineNodes();
     if (nodes.length < 2) return null;
     return (

@@ -1,5 +1,6 @@
 // The volumes of one type on a storage.
 import { call } from '../app/api';
+import { store } from '../app/resources';
 import { lacks, may } from '../app/rights';
 import { query } from '../app/router';
 import { toText } from '../core/schema';
@@ -9,8 +10,10 @@ import { openPanel } from '../forms/panel';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Button } from '../ui/button';
+import { Empty } from '../ui/parts';
 import { t as forms } from '../words/forms';
 import { t as gallery } from '../words/gallery';
+import { t as imports } from '../words/machine-import';
 import { t } from '../words/sections';
 import { DownloadPanel, PullPanel } from './storage-download';
 import { UploadPanel, type UploadTarget } from './storage-upload';
@@ -27,8 +30,23 @@ function Transfer({ target }: { target: UploadTarget }) {
     return action === 'download' ? <DownloadPanel target={target} /> : null;
 }
 
+function ImportLink({ node, host }: { node: string; host: string }) {
+    return (
+        <a class="btn" href={`/create/import?${new URLSearchParams({ node, host })}`}>
+            {imports('title')}
+        </a>
+    );
+}
+
 export function StorageContent(target: UploadTarget) {
     const { node, storage, content } = target;
+    if (store.peek(`storage/${node}/${storage}`)?.plugintype === 'esxi') {
+        return (
+            <Empty title={imports('machines')} text={imports('hostText')}>
+                <ImportLink node={node} host={storage} />
+            </Empty>
+        );
+    }
     const uploads = UPLOADED.includes(content);
     const refusal = lacks(`/storage/${storage}`, 'Datastore.AllocateTemplate');
     const offline = lacks(`/nodes/${node}`, 'Sys.AccessNetwork');
@@ -62,6 +80,7 @@ export function StorageContent(target: UploadTarget) {
             remove={removal}
             panel={uploads && <Transfer target={target} />}
         >
+            {content === 'import' && <ImportLink node={node} host="-" />}
             {content === 'vztmpl' && (
                 <Button refusal={refusal ?? offline} onClick={() => openPanel({ action: 'pull' })}>
                     {gallery('pull')}

@@ -26,6 +26,7 @@ function proposeContent(type: string): string {
 }
 
 function propose({ type = 'dir' }: Values): Values {
+    if (type === 'esxi') return { content: 'import', username: 'root' };
     if (type === 'pbs') return { content: 'backup', 'encryption-key': 'autogen' };
     return {
         type: 'dir',

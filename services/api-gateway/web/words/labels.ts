@@ -119,6 +119,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     file: ['Volume', '볼륨'],
     filename: ['File name', '파일 이름'],
     fingerprint: ['Fingerprint', '지문'],
+    'skip-cert-verification': ['Do not check the certificate', '인증서 검사 안 함'],
     firewall: ['Firewall', '방화벽'],
     firstname: ['First name', '이름'],
     flags: ['Flags', '플래그'],

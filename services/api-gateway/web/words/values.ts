@@ -182,6 +182,7 @@ export const valueWords: Record<string, Record<string, string[]>> = {
     type: {
         dir: ['Folder', '폴더'], pbs: ['Backup server', '백업 서버'], nfs: ['NFS'], cifs: ['SMB/CIFS'],
         glusterfs: ['GlusterFS'], cephfs: ['CephFS'], rbd: ['Ceph RBD'], lvm: ['LVM'], lvmthin: ['LVM-thin'],
+        esxi: ['VMware ESXi'],
         btrfs: ['Btrfs'], zfspool: ['ZFS'], zfs: ['ZFS over iSCSI', 'iSCSI를 통한 ZFS'], iscsi: ['iSCSI'],
         iscsidirect: ['iSCSI in QEMU', 'QEMU의 iSCSI'],
         plugin: ['Plugin', '플러그인'],
