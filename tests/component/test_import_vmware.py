@@ -25,57 +25,58 @@ SYSTEM = random.Random(1).randbytes(MIB) + bytes(2 * MIB) + random.Random(2).ran
 DATA = bytes(20 * MIB) + random.Random(3).randbytes(MIB + 512)
 DISK = "app disk1.vmdk"
 WEB = "esx:ha-datacenter/datastore1/web/web"
-env: NodeEnv
-
-
-def setUpModule() -> None:
-    global env
-    env = NodeEnv()
-    unittest.addModuleCleanup(env.stop)
-    guests.make_storage(env.rest, env.node, env.quiet)
 
 
 class ImportCase(unittest.TestCase):
+    env: NodeEnv
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.env = NodeEnv()
+        cls.addClassCleanup(cls.env.stop)
+        guests.make_storage(cls.env.rest, cls.env.node, cls.env.quiet)
+
     def setUp(self) -> None:
-        self.rest = Rest(env.node.url, env.ca, env.token, timeout=120)
-        self.local = Path(env.node.state_dir, "local")
+        self.rest = Rest(self.env.node.url, self.env.ca, self.env.token, timeout=120)
+        self.path = self.env.path
+        self.local = Path(self.env.node.state_dir, "local")
         self.addCleanup(self.remove_guests)
 
     def remove_guests(self) -> None:
-        for guest in self.rest.get(env.path("qemu")):
+        for guest in self.rest.get(self.path("qemu")):
             self.do("qemu", guest["vmid"], "status", "stop")
-            self.rest.wait(self.rest.delete(env.path("qemu", guest["vmid"])))
+            self.rest.wait(self.rest.delete(self.path("qemu", guest["vmid"])))
 
     def do(self, *parts: object, **params: Any) -> None:
-        self.rest.wait(self.rest.post(env.path(*parts), **params), 300)
+        self.rest.wait(self.rest.post(self.path(*parts), **params), 300)
 
     def qm(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return env.run("env", f"ATOLL_RUN_DIR={env.node.run_dir}", binary("qm"), *words, check=False, timeout=300)
+        return self.env.run("env", f"ATOLL_RUN_DIR={self.env.node.run_dir}", binary("qm"), *words, check=False, timeout=300)
 
     def metadata(self, volume: str) -> dict[str, Any]:
-        return self.rest.get(env.path("storage", volume.partition(":")[0], "import-metadata"), volume=volume)
+        return self.rest.get(self.path("storage", volume.partition(":")[0], "import-metadata"), volume=volume)
 
     def create(self, source: str, **more: Any) -> str:
-        return self.rest.post(env.path("qemu"), vmid=100, memory=64, scsi0=f"local:0,import-from={source}", **more)
+        return self.rest.post(self.path("qemu"), vmid=100, memory=64, scsi0=f"local:0,import-from={source}", **more)
 
     def config(self, vmid: int = 100) -> dict[str, Any]:
-        return self.rest.get(env.path("qemu", vmid, "config"))
+        return self.rest.get(self.path("qemu", vmid, "config"))
 
     def log(self, upid: str) -> str:
-        return "\n".join(line["t"] for line in self.rest.get(env.path("tasks", upid, "log"), limit=1000))
+        return "\n".join(line["t"] for line in self.rest.get(self.path("tasks", upid, "log"), limit=1000))
 
     def assert_disk(self, drive: str, content: bytes, vmid: int = 100) -> None:
         image = self.local / "images" / self.config(vmid)[drive].removeprefix("local:").partition(",")[0]
-        raw = Path(env.folder, "raw")
+        raw = Path(self.env.folder, "raw")
         subprocess.run(["qemu-img", "convert", "-O", "raw", image, raw], check=True)
         self.assertTrue(raw.read_bytes() == content, drive)
 
     def assert_nothing_is_left(self) -> None:
-        wait_for_api("the guest to go", 90, lambda: not self.rest.get(env.path("qemu")))
+        wait_for_api("the guest to go", 90, lambda: not self.rest.get(self.path("qemu")))
         wait_for_api("its files to go", 60,
                      lambda: all(path.is_dir() or "import" in path.parts for path in self.local.rglob("*")))
-        self.assertEqual(env.qemu_pids(), [])
-        wait_for_api("atoll-import to end", 60, lambda: not env.run("pgrep", "-x", "atoll-import", check=False).stdout)
+        self.assertEqual(self.env.qemu_pids(), [])
+        wait_for_api("atoll-import to end", 60, lambda: not self.env.run("pgrep", "-x", "atoll-import", check=False).stdout)
 
 
 class Packages(ImportCase):
@@ -92,18 +93,19 @@ class Packages(ImportCase):
         volume = self.ova(to_vmdk(SYSTEM))
         found = self.metadata(volume)
         self.assertEqual(found["create-args"], {"name": "The-App", "description": "Owner: Zoë", "ostype": "l26", "sockets": 2,
-                                                "cores": 1, "memory": 128, "scsihw": "virtio-scsi-single", "boot": "order=scsi0"})
+                                                "cores": 1, "memory": 128, "scsihw": "virtio-scsi-single",
+                                                "boot": "order=scsi0"})
         self.assertEqual(found["disks"], {"scsi0": {"volid": f"{volume}/{DISK}", "size": 4 * MIB}, "scsi1": {"size": 1 << 30}})
-        done = self.qm("import", "100", volume, "--storage", "local", "--bridge", "vmbr0", "--memory", "64", "--delete", "scsi1")
+        done = self.qm("import", "100", volume, "--storage", "local", "--bridge", "vmbr0", "--memory=64", "--delete=scsi1")
         self.assertEqual(done.returncode, 0, done)
         self.assertIn("scsi0: the disk gets another controller", done.stderr)
         self.assertRegex(self.config()["net0"], "^vmxnet3=.*,bridge=vmbr0")
         self.assertEqual((self.config()["memory"], "scsi1" in self.config()), ("64", False))
         self.do("qemu", 100, "snapshot", snapname="first")
         self.do("vzdump", vmid=100, storage="local")
-        (backup,) = self.rest.get(env.path("storage", "local", "content"), content="backup")
+        (backup,) = self.rest.get(self.path("storage", "local", "content"), content="backup")
         self.do("qemu", vmid=101, archive=backup["volid"])
-        self.rest.wait(self.rest.delete(env.path("storage", "local", "content", backup["volid"].replace("/", "%2F"))))
+        self.rest.wait(self.rest.delete(self.path("storage", "local", "content", backup["volid"].replace("/", "%2F"))))
         self.assert_disk("scsi0", SYSTEM)
         self.assert_disk("scsi0", SYSTEM, 101)
 
@@ -141,17 +143,18 @@ class Packages(ImportCase):
             f"'{DISK}': the format is VMDK descriptor": archive({"app.ovf": ovf, DISK: descriptor("a-flat.vmdk", MIB)}),
             f"'{DISK}': the image depends on another file": archive({"app.ovf": ovf, DISK: child}),
         }
-        tasks = len(self.rest.get(env.path("tasks"), limit=1000))
+        tasks = len(self.rest.get(self.path("tasks"), limit=1000))
         for cause, content in cases.items():
             volume = self.put("odd.ova", content)
             for call, argument in ((self.metadata, volume), (self.create, f"{volume}/{DISK}")):
                 with self.subTest(cause), self.assertRaisesRegex(ApiError, f"(?s)400.*local:import/odd.ova: .*{cause}"):
                     call(argument)
-        self.assertEqual(len(self.rest.get(env.path("tasks"), limit=1000)), tasks)
+        self.assertEqual(len(self.rest.get(self.path("tasks"), limit=1000)), tasks)
 
     def test_a_damaged_disk_fails_the_task(self) -> None:
         members = {"app.ovf": OVF.encode(), DISK: to_vmdk(SYSTEM, "monolithicSparse")}
-        cases = {f"'{DISK}' is damaged or was changed": {**members, DISK: members[DISK][:-1] + b"?", "app.mf": manifest(members)},
+        changed = {**members, DISK: members[DISK][:-1] + b"?", "app.mf": manifest(members)}
+        cases = {f"'{DISK}' is damaged or was changed": changed,
                  "damaged, truncated": {**members, DISK: members[DISK][:MIB], "other": bytes(4 * MIB)}}
         for cause, content in cases.items():
             with self.assertRaisesRegex(TaskError, cause):
@@ -161,16 +164,16 @@ class Packages(ImportCase):
     def test_a_member_is_only_for_import_from(self) -> None:
         member = f"{self.ova(to_vmdk(SYSTEM))}/{DISK}"
         with self.assertRaisesRegex(ApiError, "not a volume name"):
-            self.rest.post(env.path("qemu"), vmid=100, scsi0=member)
+            self.rest.post(self.path("qemu"), vmid=100, scsi0=member)
         with self.assertRaisesRegex(ApiError, "no disk 'app.mf'"):
             self.create("local:import/app.ova/app.mf")
 
     def test_index_and_identity(self) -> None:
-        self.assertIn("import-metadata", [row["subdir"] for row in self.rest.get(env.path("storage", "local"))])
+        self.assertIn("import-metadata", [row["subdir"] for row in self.rest.get(self.path("storage", "local"))])
         for name, path in (("same", self.local), ("other", self.local.with_name("other"))):
             self.rest.post("/storage", storage=name, type="dir", path=str(path), content="iso")
             self.addCleanup(self.rest.delete, f"/storage/{name}")
-        local, same, other = (self.rest.get(env.path("storage", name, "identity")) for name in ("local", "same", "other"))
+        local, same, other = (self.rest.get(self.path("storage", name, "identity")) for name in ("local", "same", "other"))
         self.assertEqual((local["type"], local == same, local == other), ("dir", True, False))
 
 
@@ -181,7 +184,7 @@ class Host(ImportCase):
         self.web = self.esxi.add_machine("web", SYSTEM, DATA)
 
     def add_host(self, storage: str, **options: Any) -> Esxi:
-        esxi = Esxi(env, **options)
+        esxi = Esxi(self.env, **options)
         self.addCleanup(esxi.stop)
         self.rest.post("/storage", storage=storage, **esxi.settings)
         self.addCleanup(self.rest.delete, f"/storage/{storage}")
@@ -205,7 +208,7 @@ class Host(ImportCase):
         center = self.add_host("vc", datacenter="Europe/DC 1")
         for name in ("a", "b", "c", "d=100%"):
             center.add_machine(name, SYSTEM, DATA, VMX + 'firmware = "efi"\n')
-        rows = self.rest.get(env.path("storage", "vc", "content"))
+        rows = self.rest.get(self.path("storage", "vc", "content"))
         self.assertEqual([(row["notes"], row["format"]) for row in rows], [(name, "vmx") for name in ("a", "b", "c", "d=100%")])
         done = self.qm("import", "100", rows[3]["volid"], "--storage", "local", "--bridge", "vmbr0")
         self.assertEqual(done.returncode, 0, done)
@@ -220,7 +223,7 @@ class Host(ImportCase):
         self.assertLess((self.local / "images/100/vm-100-disk-1.qcow2").stat().st_blocks * 512, 4 * MIB)
         self.assertEqual(center.sessions, set())
         self.assertNotIn(PASSWORD, json.dumps(self.rest.get("/storage/vc")))
-        self.assertEqual(env.run("grep", "-rlF", PASSWORD, f"{env.node.state_dir}/log", f"{env.node.state_dir}/tasks",
+        self.assertEqual(self.env.run("grep", "-rlF", PASSWORD, f"{self.env.node.state_dir}/log", f"{self.env.node.state_dir}/tasks",
                                  check=False).stdout, "")
 
     def test_a_copy_survives_limits_lost_sessions_and_broken_connections(self) -> None:
@@ -254,13 +257,13 @@ class Host(ImportCase):
         with self.assertRaisesRegex(ApiError, "delete all snapshots"):
             self.metadata(WEB + ".vmx")
         with self.assertRaisesRegex(ApiError, "has no volume like"):
-            self.rest.delete(env.path("storage", "esx", "content", "import%2Fa.raw"))
+            self.rest.delete(self.path("storage", "esx", "content", "import%2Fa.raw"))
         self.assert_nothing_is_left()
 
     def test_the_certificate_and_the_password_are_checked(self) -> None:
         settings = {"storage": "second", **self.esxi.settings}
         unpinned = {key: value for key, value in settings.items() if key != "fingerprint"}
-        with node_network(env), socket.create_server(("127.0.0.1", 0)) as silent:
+        with node_network(self.env), socket.create_server(("127.0.0.1", 0)) as silent:
             for cause, given in ((f"not trusted.*{self.esxi.fingerprint}", unpinned),
                                  ("another fingerprint", {**settings, "fingerprint": ":".join(["00"] * 32)}),
                                  ("refuses the user name or the password", {**settings, "password": "wrong"})):
@@ -273,11 +276,11 @@ class Host(ImportCase):
         self.rest.put("/storage/esx", password="stale")
         for _ in range(6):
             with self.assertRaisesRegex(ApiError, "set the password again"):
-                self.rest.get(env.path("storage", "esx", "content"))
+                self.rest.get(self.path("storage", "esx", "content"))
         self.assertEqual(self.esxi.wrong_logins, 2)
-        self.assertEqual(self.rest.get(env.path("storage", "esx", "status"))["active"], 0)
+        self.assertEqual(self.rest.get(self.path("storage", "esx", "status"))["active"], 0)
         self.rest.put("/storage/esx", password=PASSWORD)
-        self.assertEqual(len(self.rest.get(env.path("storage", "esx", "content"))), 1)
+        self.assertEqual(len(self.rest.get(self.path("storage", "esx", "content"))), 1)
 
     def refusal(self, settings: dict[str, Any]) -> str:
         with self.assertRaises(ApiError) as caught:
@@ -289,7 +292,7 @@ class Host(ImportCase):
         self.addCleanup(self.rest.delete, "/access/users/ann@pve")
         for path, role in (("/vms/100", "PVEVMAdmin"), ("/storage/local", "PVEDatastoreUser")):
             self.rest.put("/access/acl", path=path, users="ann@pve", roles=role)
-        admin, self.rest = self.rest, Rest(env.node.url, env.ca, timeout=120)
+        admin, self.rest = self.rest, Rest(self.env.node.url, self.env.ca, timeout=120)
         self.addCleanup(setattr, self, "rest", admin)
         self.rest.login("ann@pve", "a-long-password")
         for call, argument in ((self.metadata, WEB + ".vmx"), (self.create, WEB + ".vmdk")):
@@ -301,13 +304,13 @@ class Host(ImportCase):
 
     def test_the_guest_runs_while_its_disks_arrive(self) -> None:
         upid, released = self.begin_stalled(scsihw="virtio-scsi-pci", **{"live-restore": 1})
-        wait_for_api("the guest to run", 60, lambda: self.rest.get(env.path("qemu"))[0]["status"] == "running")
+        wait_for_api("the guest to run", 60, lambda: self.rest.get(self.path("qemu"))[0]["status"] == "running")
         self.assertEqual(self.config()["lock"], "create")
-        env.wait_restarted(env.kill("storage-agent", "compute-agent"), 60)
+        self.env.wait_restarted(self.env.kill("storage-agent", "compute-agent"), 60)
         released.set()
         wait_for_api("compute-agent", 60, self.config)
         self.rest.wait(upid, 300)
-        self.assertEqual((self.esxi.sessions, self.config().get("lock"), len(env.qemu_pids())), (set(), None, 1))
+        self.assertEqual((self.esxi.sessions, self.config().get("lock"), len(self.env.qemu_pids())), (set(), None, 1))
         self.do("qemu", 100, "snapshot", snapname="first")
         self.do("qemu", 100, "status", "stop")
         self.assert_disk("scsi0", SYSTEM)
@@ -318,10 +321,10 @@ class Host(ImportCase):
             with self.subTest(live=live, ending=ending):
                 upid, released = self.begin_stalled(freeze=1, **{"live-restore": live})
                 if ending == "kill":
-                    (worker,) = env.run("pgrep", "-f", f"[-]-task .*{upid[:upid.index(':qmcreate')]}").stdout.split()
-                    env.run("kill", "-KILL", worker)
+                    (worker,) = self.env.run("pgrep", "-f", f"[-]-task .*{upid[:upid.index(':qmcreate')]}").stdout.split()
+                    self.env.run("kill", "-KILL", worker)
                 elif ending == "stop":
-                    self.rest.delete(env.path("tasks", upid))
+                    self.rest.delete(self.path("tasks", upid))
                 else:
                     self.web.is_running = True
                     released.set()

@@ -88,7 +88,8 @@ class EsxiRequest(Request):
             headers["Set-Cookie"] = f"vmware_soap_session={cookie}; Path=/; HttpOnly; Secure;"
         if method == "Logout":
             self.server.sessions.discard(self.session() or "")
-        self.send_soap(200, f'<{method}Response xmlns="urn:vim25">{self.server.result(method, call)}</{method}Response>', headers)
+        result = self.server.result(method, call)
+        self.send_soap(200, f'<{method}Response xmlns="urn:vim25">{result}</{method}Response>', headers)
 
     def send_soap(self, status: int, body: str, headers: dict[str, str] | None = None) -> None:
         self.answer(status, ('<?xml version="1.0" encoding="UTF-8"?>\n<soapenv:Envelope '

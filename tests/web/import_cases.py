@@ -45,5 +45,6 @@ class ImportCases(FormCase):
         page.inspect("import-runs")
         released.set()
         page.wait("both imports", lambda: len(page.all(".runs span", "Imported")) == 2, 120)
-        self.assertEqual([self.config(7700)[key] for key in ("name", "ostype", "boot")], ["database", "win10", "order=sata0;sata1"])
+        self.assertEqual([self.config(7700)[key] for key in ("name", "ostype", "boot")],
+                         ["database", "win10", "order=sata0;sata1"])
         self.assertEqual(self.config(7701)["net0"], "vmxnet3=00:0C:29:C5:D6:E7,bridge=vmbr0")

@@ -39,6 +39,15 @@ export function isRunning({ warnings = [] }: Metadata): boolean {
     return warnings.some(({ type }) => type === 'guest-is-running');
 }
 
+/** Returns each type of warning once, with the devices that it concerns. A running machine is no mere remark. */
+export function remarksOf({ warnings = [] }: Metadata): [type: string, keys: string][] {
+    const types = new Set(
+        warnings.map(({ type = '' }) => type).filter((type) => type !== 'guest-is-running'),
+    );
+    const keysOf = (wanted: string) => warnings.filter(({ type }) => type === wanted).map(({ key }) => key);
+    return [...types].map((type) => [type, keysOf(type).join(', ')]);
+}
+
 /** Returns the lowest id from `first` on that is not taken. */
 export function freeId(first: number, isTaken: (vmid: number) => boolean): number {
     let vmid = first;

@@ -1,7 +1,7 @@
 // The list in which the user selects machines. A selected machine shows what it becomes.
 import { useState } from 'preact/hooks';
 import { describeError } from '../app/api';
-import { isRunning, type Metadata } from '../core/machine-import';
+import { isRunning, remarksOf, type Metadata } from '../core/machine-import';
 import { wordFor } from '../forms/schema';
 import { Note } from '../ui/note';
 import { Skeleton } from '../ui/parts';
@@ -63,7 +63,7 @@ function Details({ item, selection }: { item: Selected; selection: Selection }) 
             />
         </label>
     );
-    const remarks = (metadata.warnings ?? []).filter(({ type }) => type !== 'guest-is-running');
+    const remarks = remarksOf(metadata);
     return (
         <>
             <p>{describeHardware(metadata)}</p>
@@ -75,8 +75,8 @@ function Details({ item, selection }: { item: Selected; selection: Selection }) 
             {isRunning(metadata) && <Note tone="bad" text={t('guest-is-running')} cure={cure} />}
             {remarks.length > 0 && (
                 <ul class="muted">
-                    {remarks.map(({ type = '', key = '' }) => (
-                        <li key={type + key}>{t.known(type).replace('{key}', key)}</li>
+                    {remarks.map(([type, keys]) => (
+                        <li key={type}>{t.known(type).replace('{key}', keys)}</li>
                     ))}
                 </ul>
             )}

@@ -83,7 +83,8 @@ function HostPanel() {
                     },
             ]}
             send={send}
-            onDone={(_, params) => setQuery({ host: params.storage })}
+            result={() => null} // the list of machines reports the end; a notice would cover the button
+            onDone={(_, params) => setQuery({ host: params.storage, action: undefined })}
             onClose={closePanel}
         />
     );
