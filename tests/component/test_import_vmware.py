@@ -223,8 +223,8 @@ class Host(ImportCase):
         self.assertLess((self.local / "images/100/vm-100-disk-1.qcow2").stat().st_blocks * 512, 4 * MIB)
         self.assertEqual(center.sessions, set())
         self.assertNotIn(PASSWORD, json.dumps(self.rest.get("/storage/vc")))
-        self.assertEqual(self.env.run("grep", "-rlF", PASSWORD, f"{self.env.node.state_dir}/log", f"{self.env.node.state_dir}/tasks",
-                                 check=False).stdout, "")
+        found = self.env.run("grep", "-rlF", PASSWORD, self.env.node.state_dir, self.env.node.run_dir, check=False).stdout
+        self.assertEqual([path for path in found.split() if "/config-store/" not in path], [])
 
     def test_a_copy_survives_limits_lost_sessions_and_broken_connections(self) -> None:
         def cut(request: EsxiRequest) -> bool:
