@@ -117,6 +117,9 @@ enum atl_code storage_manifest_find(const void *bytes, size_t size, const char *
 {
     struct storage_checksum found = {0};
     struct atl_lines lines = {0};
+    if (size == 0)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "the manifest is empty; export the machine again, or remove it");
     if (atl_lines_init(&lines, bytes, size, arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the manifest is not text");
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
