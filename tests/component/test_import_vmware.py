@@ -13,11 +13,11 @@ from typing import Any
 
 import support_path  # noqa: F401
 from support.deploy import guests
-from support.node import NodeEnv
+from support.node import MACHINE, NodeEnv
 from support.paths import binary
 from support.publisher import node_network
 from support.rest import ApiError, Rest, TaskError
-from support.vmware import OVF, PASSWORD, VMX, Esxi, EsxiRequest, archive, descriptor, manifest, to_vmdk
+from support.vmware import OVF, PASSWORD, VMX, Esxi, EsxiRequest, archive, descriptor, manifest, to_vmdk, with_footer
 from support.wait import wait_for_api
 
 MIB = 1 << 20
@@ -90,7 +90,7 @@ class Packages(ImportCase):
         return self.put("app.ova", archive({**members, "app.mf": manifest(members)}))
 
     def test_an_ova_becomes_a_vm_that_has_snapshots_and_backups(self) -> None:
-        volume = self.ova(to_vmdk(SYSTEM))
+        volume = self.ova(with_footer(to_vmdk(SYSTEM)))
         found = self.metadata(volume)
         self.assertEqual(found["create-args"], {"name": "The-App", "description": "Owner: Zoë", "ostype": "l26", "sockets": 2,
                                                 "cores": 1, "memory": 128, "scsihw": "virtio-scsi-single",
@@ -315,6 +315,20 @@ class Host(ImportCase):
         self.do("qemu", 100, "status", "stop")
         self.assert_disk("scsi0", SYSTEM)
         self.assert_disk("scsi1", DATA)
+
+    def test_a_system_boots_from_the_host(self) -> None:
+        guests.make_images(self.env.node, self.env.quiet)
+        raw = Path(self.env.folder, "raw")
+        subprocess.run(["qemu-img", "convert", "-O", "raw", guests.DISK, raw], check=True)
+        self.esxi.add_machine("linux", raw.read_bytes(), DATA)
+        disks = self.metadata("esx:ha-datacenter/datastore1/linux/web.vmx")["disks"]
+        self.rest.put("/storage/esx", bwlimit="clone=16")  # the guest must fetch its blocks by itself
+        upid = self.rest.post(self.path("qemu"), **{**MACHINE, "vmid": 100, "boot": "order=virtio0", "live-restore": 1,
+                                                    "virtio0": f"local:0,import-from={disks['scsi0']['volid']}"})
+        self.env.wait_for_agent(100, 240)
+        self.assertEqual(self.rest.get(self.path("tasks", upid, "status"))["status"], "running")
+        self.rest.delete(self.path("tasks", upid))
+        self.assert_nothing_is_left()
 
     def test_an_interrupted_import_leaves_nothing(self) -> None:
         for live, ending in ((0, "kill"), (0, "stop"), (1, "kill"), (1, "stop"), (1, "lock")):

@@ -3,6 +3,7 @@ import hashlib
 import io
 import itertools
 import ssl
+import struct
 import subprocess
 import tarfile
 import tempfile
@@ -34,6 +35,12 @@ def to_vmdk(raw: bytes, subformat: str = "streamOptimized") -> bytes:
         subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", f"subformat={subformat}", "raw", "vmdk"],
                        cwd=folder, check=True)
         return Path(folder, "vmdk").read_bytes()
+
+
+def with_footer(vmdk: bytes) -> bytes:
+    """VMware writes a stream, so only a copy of the header at the end tells where the grain directory is."""
+    footer_marker = struct.pack("<QII", 1, 0, 3).ljust(512, b"\0")
+    return vmdk[:56] + b"\xff" * 8 + vmdk[64:] + bytes(-len(vmdk) % 512) + footer_marker + vmdk[:512] + bytes(512)
 
 
 def manifest(members: dict[str, bytes]) -> bytes:
