@@ -327,7 +327,9 @@ class Host(ImportCase):
                                                     "virtio0": f"local:0,import-from={disks['scsi0']['volid']}"})
         self.env.wait_for_agent(100, 240)
         self.assertEqual(self.rest.get(self.path("tasks", upid, "status"))["status"], "running")
-        self.rest.delete(self.path("tasks", upid))
+        self.do("qemu", 100, "status", "stop", skiplock=1)  # its disk is incomplete
+        with self.assertRaisesRegex(TaskError, "not running"):
+            self.rest.wait(upid)
         self.assert_nothing_is_left()
 
     def test_an_interrupted_import_leaves_nothing(self) -> None:

@@ -63,7 +63,7 @@ LONG = {
     "component.ct_lifecycle": LongTest(80, (*CT, STORAGE)),
     "component.cut_uploads": LongTest(10, (GATEWAY + "upload.c", STORAGE)),
     "component.downloads": LongTest(60, DOWNLOAD),
-    "component.import_vmware": LongTest(120, (STORAGE + "import/", STORAGE + "core/import/", "common/import/",
+    "component.import_vmware": LongTest(180, (STORAGE + "import/", STORAGE + "core/import/", "common/import/",
                                               COMPUTE + "backup/vm_import_live.c", "services/cli/cli_import_machine.c")),
     "component.launch": LongTest(150, (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/cli_launch.c")),
     "component.registry": LongTest(30, DOWNLOAD),
