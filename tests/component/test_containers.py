@@ -471,6 +471,7 @@ class Simulated(unittest.TestCase):
         cls.node = CtNode()
         cls.addClassCleanup(cls.node.down)
         cls.node.spawn("config-store")
+        cls.node.spawn("storage-worker")
         cls.node.spawn("storage-agent")
         cls.node.spawn("compute-agent", *cls.OPTIONS)
         local = os.path.join(cls.node.top, "local")

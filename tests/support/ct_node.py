@@ -1,4 +1,5 @@
-"""A node for container tests: config-store, storage-agent and compute-agent with liblxc. Call isolate("--net") first."""
+"""A node for container tests: config-store, storage-worker, storage-agent and compute-agent with liblxc.
+Call isolate("--net") first."""
 import json
 import os
 import shutil
@@ -25,7 +26,7 @@ def read(path: str) -> str:
 
 
 class CtNode:
-    """Creates the folders, the bridge and the templates. up() starts the three services."""
+    """Creates the folders, the bridge and the templates. up() starts the services."""
     is_host_set_up = False
 
     def __init__(self) -> None:
@@ -97,6 +98,7 @@ class CtNode:
 
     def up(self) -> None:
         self.spawn("config-store")
+        self.spawn("storage-worker")
         self.spawn("storage-agent")
         self.spawn("compute-agent", "--driver", "fake")
 
