@@ -23,6 +23,7 @@
 #include "atoll/local/v1/local.atl.h"
 #include "cli.h"
 #include "core/cli_owner.h"
+#include "io/descriptors.h"
 #include "io/fs.h"
 
 enum { BLOCK_BYTES = 1 << 20, ACCOUNTS_BYTES_MAX = 16 << 20 };
@@ -140,37 +141,13 @@ static enum atl_code open_as_child(struct copy *copy, int init, int *ret_fd, str
     return code == ATL_OK ? prepare_destination(copy, *ret_fd, err) : code;
 }
 
-/* The child's answer: an error, or ATL_OK and a descriptor. */
-struct answer {
-    struct atl_error error;
-    struct iovec part;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
-    struct msghdr message;
-};
-
-static void answer_init(struct answer *answer)
-{
-    *answer = (struct answer){.part = {&answer->error, sizeof answer->error},
-                              .message = {.msg_iov = &answer->part,
-                                          .msg_iovlen = 1,
-                                          .msg_control = answer->control,
-                                          .msg_controllen = sizeof answer->control}};
-}
-
+/* The child's answer is an error, or ATL_OK and a descriptor. */
 ATL_NORETURN static void run_child(struct copy *copy, int init, int channel)
 {
-    struct answer answer;
+    struct atl_error error = {0};
     int fd = -1;
-    answer_init(&answer);
-    if (open_as_child(copy, init, &fd, &answer.error) == ATL_OK) {
-        struct cmsghdr *header = (void *)answer.control;
-        *header = (struct cmsghdr){
-            .cmsg_len = CMSG_LEN(sizeof fd), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-        memcpy(CMSG_DATA(header), &fd, sizeof fd);
-    } else {
-        answer.message.msg_controllen = 0;
-    }
-    _exit(sendmsg(channel, &answer.message, MSG_NOSIGNAL) < 0 ? 1 : 0);
+    const bool is_open = open_as_child(copy, init, &fd, &error) == ATL_OK;
+    _exit(atl_descriptors_send(channel, &error, sizeof error, &fd, is_open ? 1 : 0) ? 0 : 1);
 }
 
 /* --- the parent --- */
@@ -178,7 +155,8 @@ ATL_NORETURN static void run_child(struct copy *copy, int init, int channel)
 static enum atl_code open_inside(struct copy *copy, int init, int *ret_fd, struct atl_error *err)
 {
     int pair[2];
-    struct answer answer;
+    struct atl_error error = {0};
+    ATL_CLEANUP(atl_descriptors_close) struct atl_descriptors passed = {0};
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create a socket: %s", strerror(errno));
     ATL_CLOSE_AT_EXIT int channel = pair[0];
@@ -188,15 +166,13 @@ static enum atl_code open_inside(struct copy *copy, int init, int *ret_fd, struc
     (void)close(pair[1]);
     if (pid < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot fork: %s", strerror(errno));
-    answer_init(&answer);
-    const ssize_t size = recvmsg(channel, &answer.message, MSG_CMSG_CLOEXEC);
+    const ssize_t size = atl_descriptors_receive(channel, &error, sizeof error, &passed);
     (void)waitpid(pid, NULL, 0);
-    const struct cmsghdr *header = CMSG_FIRSTHDR(&answer.message);
-    if (size != (ssize_t)sizeof answer.error || (answer.error.code == ATL_OK && header == NULL))
+    if (size != (ssize_t)sizeof error || (error.code == ATL_OK && passed.count == 0))
         return atl_fail(err, ATL_E_IO, NULL, "the helper in the container ended unexpectedly");
-    if (answer.error.code != ATL_OK)
-        return atl_fail(err, answer.error.code, answer.error.field, "%s", answer.error.text);
-    memcpy(ret_fd, CMSG_DATA(header), sizeof *ret_fd);
+    if (error.code != ATL_OK)
+        return atl_fail(err, error.code, error.field, "%s", error.text);
+    *ret_fd = passed.fds[--passed.count];
     return ATL_OK;
 }
 

@@ -10,7 +10,7 @@ atl_service(storage-driver drivers/main.c drivers/call.c drivers/plugin.c driver
   drivers/zfs.c drivers/zfs_pool.c drivers/zfs_iscsi.c drivers/btrfs.c drivers/btrfs_subvolume.c
   LIBS storage_worker_core PkgConfig::JSONC)
 target_sources(atoll-storage-driver PRIVATE drivers/rbd_fence.c)
-atl_library(storage_worker_reuse reuse.c LIBS storage_worker_core)
+atl_library(storage_worker_reuse reuse.c LIBS storage_worker_core atl_os)
 target_link_libraries(atoll-storage-worker PRIVATE storage_worker_reuse)
 target_link_libraries(atoll-storage-driver PRIVATE storage_worker_reuse)
 if(ATL_SANITIZE) # AddressSanitizer needs the C++ library before librados is loaded

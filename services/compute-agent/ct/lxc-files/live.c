@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "io/descriptors.h"
 #include "io/fs.h"
 
 enum { QUEUE_BYTES = 8192 }; /* Linux limits the descriptors that one user has in flight */
@@ -22,21 +23,10 @@ struct notice {
     struct atl_error error;
 };
 
-union rights {
-    struct cmsghdr header;
-    char bytes[CMSG_SPACE(sizeof(int))];
-};
-
 bool compute_ct_defer_file(const struct atl_pxar_entry *entry, int fd, ATL_UNUSED void *user)
 {
     struct notice notice = {.payload_offset = entry->payload_offset, .size_bytes = entry->size};
-    struct iovec part = {&notice, offsetof(struct notice, error)};
-    union rights rights = {
-        .header = {.cmsg_len = CMSG_LEN(sizeof fd), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS}};
-    const struct msghdr message = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &rights, .msg_controllen = sizeof rights};
-    memcpy(CMSG_DATA(&rights.header), &fd, sizeof fd);
-    return sendmsg(COMPUTE_CT_DEFER_FD, &message, MSG_NOSIGNAL) >= 0;
+    return atl_descriptors_send(COMPUTE_CT_DEFER_FD, &notice, offsetof(struct notice, error), &fd, 1);
 }
 
 static enum atl_code fail_call(const char *action, struct atl_error *err)
@@ -111,20 +101,15 @@ static enum atl_code receive_files(struct compute_ct_live *live, int socket_fd, 
     enum atl_code code = ATL_OK;
     while (code == ATL_OK) {
         struct notice notice = {0};
-        struct iovec part = {&notice, sizeof notice};
-        union rights rights = {0};
-        struct msghdr message = {
-            .msg_iov = &part, .msg_iovlen = 1, .msg_control = &rights, .msg_controllen = sizeof rights};
-        const ssize_t got = recvmsg(socket_fd, &message, MSG_CMSG_CLOEXEC);
+        ATL_CLEANUP(atl_descriptors_close) struct atl_descriptors passed = {0};
+        const ssize_t got = atl_descriptors_receive(socket_fd, &notice, sizeof notice, &passed);
         if (got <= 0)
             return got == 0 ? ATL_OK : fail_call("receive a file", err);
         notice.error.text[sizeof notice.error.text - 1] = '\0';
-        if (CMSG_FIRSTHDR(&message) == NULL)
+        if (passed.count == 0)
             return atl_fail(err, notice.error.code == ATL_E_UNAVAILABLE ? ATL_E_UNAVAILABLE : ATL_E_IO, NULL,
                             "%s", notice.error.text);
-        ATL_CLOSE_AT_EXIT int fd = -1;
-        memcpy(&fd, CMSG_DATA(&rights.header), sizeof fd);
-        code = add_file(live, fd, &notice, err);
+        code = add_file(live, passed.fds[0], &notice, err);
     }
     return code;
 }
