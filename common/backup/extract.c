@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -23,6 +24,7 @@ struct atl_extractor {
     char *path; /* of the current entry */
     int file_fd;
     bool is_skipped;
+    bool is_full;
     struct atl_arena arena;
     struct atl_pxar_entry *folders; /* they get their attributes last, because their content changes them */
     size_t folder_count;
@@ -50,24 +52,26 @@ static enum atl_code fail_entry(struct atl_extractor *extractor, const char *act
         atl_format("cannot %s '/%.200s': %s", action, extractor->path, strerror(why));
     close_fd(&extractor->file_fd);
     extractor->is_skipped = true;
-    if (!(is_optional || extractor->options.ignore_errors) || why == ENOSPC || why == EDQUOT)
+    extractor->is_full = why == ENOSPC || why == EDQUOT;
+    if (!(is_optional || extractor->options.ignore_errors) || extractor->is_full)
         return atl_fail(err, ATL_E_IO, NULL, "%s", text);
     report_skipped(extractor, text);
     return ATL_OK;
 }
 
 /* Opens the folder with the first `length` bytes of a valid path. Returns -1 with errno. */
-static int open_folder(int root_fd, const char *path, size_t length, bool create)
+static int open_folder(const struct atl_extractor *extractor, const char *path, size_t length, bool create)
 {
     ATL_FREE_AT_EXIT char *copy = atl_strndup(path, length);
     char *rest = NULL;
-    int fd = openat(root_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC | (extractor->options.is_template ? 0 : O_NOFOLLOW);
+    int fd = openat(extractor->root_fd, ".", flags);
     for (char *name = strtok_r(copy, "/", &rest); name != NULL && fd >= 0;
          name = strtok_r(NULL, "/", &rest)) {
         ATL_CLOSE_AT_EXIT int parent = fd;
-        fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        fd = openat(parent, name, flags);
         if (fd < 0 && errno == ENOENT && create && mkdirat(parent, name, 0755) == 0)
-            fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+            fd = openat(parent, name, flags);
     }
     return fd;
 }
@@ -81,7 +85,7 @@ static bool enter_parent(struct atl_extractor *extractor, const char *path)
     close_fd(&extractor->parent_fd);
     free(extractor->parent);
     extractor->parent = atl_strndup(path, length);
-    extractor->parent_fd = open_folder(extractor->root_fd, path, length, true);
+    extractor->parent_fd = open_folder(extractor, path, length, true);
     return extractor->parent_fd >= 0;
 }
 
@@ -97,15 +101,47 @@ static int set_xattr_at(int folder_fd, const char *name, const struct atl_pxar_x
     return fchdir(before) == 0 ? result : -1;
 }
 
+/* A file may have attributes from the earlier copy, or ACLs from its folder. */
+static bool replace_xattrs(const struct atl_extractor *extractor, int fd, const struct atl_pxar_entry *entry)
+{
+    char names[XATTR_LIST_MAX];
+    ATL_CLOSE_AT_EXIT int own = fd >= 0 ? -1
+                                        : openat(extractor->parent_fd, atl_pxar_path_name(entry->path),
+                                                 O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d", fd >= 0 ? fd : own);
+    const ssize_t length = listxattr(path, names, sizeof names);
+    for (const char *name = names; length > 0 && name < names + length; name += strlen(name) + 1) {
+        size_t i = 0;
+        while (i < entry->xattr_count && strcmp(entry->xattrs[i].name, name) != 0)
+            i++;
+        if (i == entry->xattr_count)
+            (void)removexattr(path, name); /* fails for the labels of a security module */
+    }
+    for (size_t i = 0; i < entry->xattr_count; i++)
+        if (setxattr(path, entry->xattrs[i].name, entry->xattrs[i].value, entry->xattrs[i].size, 0) != 0)
+            return false;
+    return true;
+}
+
+/* Does errno say that the target cannot hold an owner or an attribute? */
+static bool is_refusal(const struct atl_extractor *extractor)
+{
+    if (extractor->options.is_template)
+        return errno != ENOSPC && errno != EDQUOT && errno != EIO;
+    return errno == EPERM || errno == EACCES || errno == EOPNOTSUPP || errno == EINVAL;
+}
+
 /* fd: the open entry, or -1 for a name in the current parent. */
 static bool set_xattrs(const struct atl_extractor *extractor, int fd, const struct atl_pxar_entry *entry)
 {
+    if (extractor->options.is_update)
+        return replace_xattrs(extractor, fd, entry);
     for (size_t i = 0; i < entry->xattr_count; i++) {
         const struct atl_pxar_xattr *xattr = &entry->xattrs[i];
         if ((fd >= 0 ? fsetxattr(fd, xattr->name, xattr->value, xattr->size, 0)
                      : set_xattr_at(extractor->parent_fd, atl_pxar_path_name(entry->path), xattr)) == 0)
             continue;
-        if (errno != EPERM && errno != EACCES && errno != EOPNOTSUPP && errno != EINVAL)
+        if (!is_refusal(extractor))
             return false;
         ATL_FREE_AT_EXIT char *text =
             atl_format("cannot set %.100s of '/%.200s': %s", xattr->name, entry->path, strerror(errno));
@@ -117,18 +153,24 @@ static bool set_xattrs(const struct atl_extractor *extractor, int fd, const stru
 /* The owner comes first: changing it clears set-id bits and capabilities. */
 static bool set_attributes(const struct atl_extractor *extractor, int fd, const struct atl_pxar_entry *entry)
 {
-    const struct timespec time = {.tv_sec = entry->mtime_s, .tv_nsec = entry->mtime_ns};
-    const struct timespec times[] = {time, time};
-    const bool has_owner = !extractor->options.without_owners;
-    const mode_t mode = entry->mode & (has_owner ? 07777 : 01777);
+    const struct atl_extract_options *options = &extractor->options;
+    const struct timespec mtime = {.tv_sec = entry->mtime_s, .tv_nsec = entry->mtime_ns};
+    const struct timespec atime = {.tv_sec = entry->atime_s, .tv_nsec = entry->atime_ns};
+    const struct timespec times[] = {options->is_update ? atime : mtime, mtime};
     const char *name = atl_pxar_path_name(entry->path);
     const int parent = extractor->parent_fd;
+    const bool has_owner =
+        !options->without_owners &&
+        (fd >= 0 ? fchown(fd, entry->uid, entry->gid)
+                 : fchownat(parent, name, entry->uid, entry->gid, AT_SYMLINK_NOFOLLOW)) == 0;
+    if (!has_owner && !options->without_owners && !(options->is_template && is_refusal(extractor)))
+        return false;
+    if (!set_xattrs(extractor, fd, entry))
+        return false;
+    const mode_t mode = entry->mode & (has_owner ? 07777 : 01777);
     if (fd >= 0)
-        return (!has_owner || fchown(fd, entry->uid, entry->gid) == 0) && set_xattrs(extractor, fd, entry) &&
-               fchmod(fd, mode) == 0 && futimens(fd, times) == 0;
-    return (!has_owner || fchownat(parent, name, entry->uid, entry->gid, AT_SYMLINK_NOFOLLOW) == 0) &&
-           set_xattrs(extractor, fd, entry) &&
-           (entry->kind == ATL_PXAR_SYMLINK || fchmodat(parent, name, mode, 0) == 0) &&
+        return fchmod(fd, mode) == 0 && futimens(fd, times) == 0;
+    return (entry->kind == ATL_PXAR_SYMLINK || fchmodat(parent, name, mode, 0) == 0) &&
            utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
@@ -145,8 +187,7 @@ static void remember_folder(struct atl_extractor *extractor, const struct atl_px
 static bool create_hardlink(const struct atl_extractor *extractor, const char *target, const char *name)
 {
     const char *target_name = atl_pxar_path_name(target);
-    ATL_CLOSE_AT_EXIT int folder =
-        open_folder(extractor->root_fd, target, (size_t)(target_name - target), false);
+    ATL_CLOSE_AT_EXIT int folder = open_folder(extractor, target, (size_t)(target_name - target), false);
     return folder >= 0 && linkat(folder, target_name, extractor->parent_fd, name, 0) == 0;
 }
 
@@ -155,7 +196,8 @@ static bool create_entry(struct atl_extractor *extractor, const struct atl_pxar_
     const char *name = atl_pxar_path_name(entry->path);
     const int parent = extractor->parent_fd;
     if (entry->kind == ATL_PXAR_FILE) {
-        extractor->file_fd = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        const int flags = extractor->options.is_update ? O_RDWR | O_NOFOLLOW : O_WRONLY | O_EXCL;
+        extractor->file_fd = openat(parent, name, flags | O_CREAT | O_CLOEXEC, 0600);
         return extractor->file_fd >= 0;
     }
     if (entry->kind == ATL_PXAR_FOLDER)
@@ -168,16 +210,22 @@ static bool create_entry(struct atl_extractor *extractor, const struct atl_pxar_
                    makedev((unsigned int)entry->major, (unsigned int)entry->minor)) == 0;
 }
 
-/* An entry replaces an earlier one with its name, but never a folder. */
+/* An entry replaces an earlier one with its name, but never a folder with content. */
 static bool replace_entry(struct atl_extractor *extractor, const struct atl_pxar_entry *entry)
 {
     if (create_entry(extractor, entry))
         return true;
     if (errno != EEXIST)
         return false;
-    if (unlinkat(extractor->parent_fd, atl_pxar_path_name(entry->path), 0) == 0)
-        return create_entry(extractor, entry);
-    return errno == EISDIR && entry->kind == ATL_PXAR_FOLDER;
+    const char *name = atl_pxar_path_name(entry->path);
+    const int parent = extractor->parent_fd;
+    const bool is_template = extractor->options.is_template;
+    struct stat info;
+    if (entry->kind == ATL_PXAR_FOLDER &&
+        fstatat(parent, name, &info, is_template ? 0 : AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode))
+        return true;
+    return (unlinkat(parent, name, 0) == 0 || (is_template && unlinkat(parent, name, AT_REMOVEDIR) == 0)) &&
+           create_entry(extractor, entry);
 }
 
 enum atl_code atl_extractor_begin(struct atl_extractor *extractor, const struct atl_pxar_entry *entry,
@@ -194,8 +242,8 @@ enum atl_code atl_extractor_begin(struct atl_extractor *extractor, const struct 
     if (is_root || (enter_parent(extractor, entry->path) && replace_entry(extractor, entry)))
         return ATL_OK;
     const bool is_device = entry->kind == ATL_PXAR_BLOCK || entry->kind == ATL_PXAR_CHARACTER;
-    return fail_entry(extractor, is_device ? "create the device" : "create", is_device && errno == EPERM,
-                      err);
+    return fail_entry(extractor, is_device ? "create the device" : "create",
+                      is_device && errno == EPERM && !extractor->options.needs_devices, err);
 }
 
 static bool is_hole(const uint8_t *bytes, size_t size)
@@ -263,11 +311,21 @@ enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_e
         const struct atl_pxar_entry *entry = &extractor->folders[--extractor->folder_count];
         free(extractor->path);
         extractor->path = atl_strdup(entry->path);
-        ATL_CLOSE_AT_EXIT int fd = open_folder(extractor->root_fd, entry->path, strlen(entry->path), false);
+        ATL_CLOSE_AT_EXIT int fd = open_folder(extractor, entry->path, strlen(entry->path), false);
         if (fd < 0 || !set_attributes(extractor, fd, entry))
-            code = fail_entry(extractor, "set the owner or mode of", false, err);
+            code = fail_entry(extractor, "set the owner or mode of", extractor->options.is_template, err);
     }
     return code;
+}
+
+int atl_extractor_file(const struct atl_extractor *extractor)
+{
+    return extractor->file_fd;
+}
+
+bool atl_extractor_is_full(const struct atl_extractor *extractor)
+{
+    return extractor->is_full;
 }
 
 struct atl_extractor *atl_extractor_new(int folder_fd, const struct atl_extract_options *options)

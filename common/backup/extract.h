@@ -10,6 +10,18 @@
 struct atl_extract_options {
     bool without_owners; /* the files belong to the caller, and lose their set-id bits */
     bool ignore_errors;  /* skips entries that cannot be written, unless the disk is full */
+    bool needs_devices;  /* a device node that the caller may not create is an error */
+    /*
+     * For a process that has the folder as its root. Follows links in the paths, replaces empty folders, and
+     * skips the owners and attributes that it cannot set.
+     */
+    bool is_template;
+    /*
+     * Updates an earlier copy that nothing else changes. An existing name must be a folder for a folder, or a
+     * regular file for a file, which keeps its content. Each entry gets its access time and exactly its
+     * attributes. Needs /proc, and is the only mode for a process with threads.
+     */
+    bool is_update;
     /* Reports an entry or an attribute that was left out. May be NULL. */
     void (*on_skipped)(const char *reason, void *user);
     /* Reports bytes of file contents. May be NULL. */
@@ -48,6 +60,10 @@ ATL_MUST_CHECK enum atl_code atl_extractor_write(struct atl_extractor *extractor
                                                  const void *bytes, size_t size, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code atl_extractor_end(struct atl_extractor *extractor,
                                                const struct atl_pxar_entry *entry, struct atl_error *err);
+/* Returns the current file, borrowed until _end(), for a caller that writes the content itself. */
+int atl_extractor_file(const struct atl_extractor *extractor);
+/* True if an error was caused by a full disk or quota. */
+bool atl_extractor_is_full(const struct atl_extractor *extractor);
 /* Gives the folders their attributes. */
 ATL_MUST_CHECK enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_error *err);
 

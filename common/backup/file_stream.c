@@ -61,15 +61,23 @@ enum atl_code atl_file_stream_flush(struct atl_file_stream *stream, struct atl_e
     return atl_write_all(stream->fd, stream->buffer, length) ? ATL_OK : fail_broken(err);
 }
 
+/* Writes only whole buffers, because GNU tar fails if a read from a pipe ends inside a block. */
 enum atl_code atl_file_stream_write(struct atl_file_stream *stream, const void *bytes, size_t size,
                                     struct atl_error *err)
 {
-    if (size > sizeof stream->buffer - stream->length && atl_file_stream_flush(stream, err) != ATL_OK)
-        return ATL_E_UNAVAILABLE;
-    if (size > sizeof stream->buffer)
-        return atl_write_all(stream->fd, bytes, size) ? ATL_OK : fail_broken(err);
+    const uint8_t *rest = bytes;
+    const size_t room = sizeof stream->buffer - stream->length;
+    if (size > room) {
+        const size_t direct = (size - room) / sizeof stream->buffer * sizeof stream->buffer;
+        memcpy(stream->buffer + stream->length, rest, room);
+        stream->length += room;
+        if (atl_file_stream_flush(stream, err) != ATL_OK || !atl_write_all(stream->fd, rest + room, direct))
+            return fail_broken(err);
+        rest += room + direct;
+        size -= room + direct;
+    }
     if (size > 0)
-        memcpy(stream->buffer + stream->length, bytes, size);
+        memcpy(stream->buffer + stream->length, rest, size);
     stream->length += size;
     return ATL_OK;
 }

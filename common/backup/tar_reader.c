@@ -25,7 +25,8 @@ struct atl_tar_reader {
 static enum atl_code fail_damaged(const struct atl_tar_reader *reader, const char *reason,
                                   struct atl_error *err)
 {
-    (void)atl_fail(err, ATL_E_INVALID, NULL, "the archive is damaged near '/%.200s': %s", reader->entry.path,
+    (void)atl_fail(err, ATL_E_INVALID, NULL, "the %s is damaged near '/%.200s': %s",
+                   reader->options.template_archive != NULL ? "template" : "archive", reader->entry.path,
                    reason != NULL ? reason : "it cannot be read");
     return ATL_E_INVALID;
 }
@@ -138,11 +139,12 @@ static bool convert_entry(struct atl_tar_reader *reader, struct archive_entry *f
     const char *target = archive_entry_hardlink(from);
     atl_arena_reset(&reader->arena);
     *entry = (struct atl_pxar_entry){.path = clean_path(path != NULL ? path : "", &reader->arena)};
-    if (path == NULL || !atl_pxar_path_is_valid(entry->path))
+    const bool is_template = reader->options.template_archive != NULL;
+    if (path == NULL || !(is_template || atl_pxar_path_is_valid(entry->path)))
         return false;
     if (target != NULL) {
         entry->link = clean_path(target, &reader->arena);
-        return atl_pxar_path_is_valid(entry->link);
+        return is_template || atl_pxar_path_is_valid(entry->link);
     }
     entry->kind = (enum atl_pxar_kind)(archive_entry_filetype(from) >> 12);
     entry->mode = archive_entry_perm(from) & 07777;
@@ -171,18 +173,20 @@ static enum atl_code read_member(struct atl_tar_reader *reader, const struct atl
     if (!reader->is_open && archive_read_open_fd(reader->in, reader->fd, BLOCK_BYTES) != ARCHIVE_OK)
         return fail_damaged(reader, archive_error_string(reader->in), err);
     reader->is_open = true;
+    const bool is_template = reader->options.template_archive != NULL;
     const int result = archive_read_next_header(reader->in, &from);
     if (result == ARCHIVE_EOF) {
         /* libarchive accepts an archive that was cut between two members. */
-        if (archive_filter_bytes(reader->in, 0) - archive_read_header_position(reader->in) < ATL_TAR_BLOCK)
+        if (!is_template &&
+            archive_filter_bytes(reader->in, 0) - archive_read_header_position(reader->in) < ATL_TAR_BLOCK)
             return fail_damaged(reader, "it ends too early", err);
         *ret_entry = NULL;
         return ATL_OK;
     }
     /* A name that is not ASCII causes a warning, but keeps its bytes. */
     const char *reason = archive_error_string(reader->in);
-    if (result != ARCHIVE_OK &&
-        (result != ARCHIVE_WARN || reason == NULL || strstr(reason, "convert") == NULL))
+    const bool is_harmless = is_template || (reason != NULL && strstr(reason, "convert") != NULL);
+    if (result != ARCHIVE_OK && (result != ARCHIVE_WARN || !is_harmless))
         return fail_damaged(reader, reason, err);
     if (!convert_entry(reader, from))
         return fail_damaged(reader, "the name or the type of the file is invalid", err);
@@ -222,14 +226,34 @@ enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *
     return ATL_OK;
 }
 
+enum atl_code atl_tar_extract(struct atl_tar_reader *reader, struct atl_extractor *extractor,
+                              const struct atl_pxar_entry *entry, struct atl_error *err)
+{
+    struct atl_tar_block block = {0};
+    enum atl_code code = atl_extractor_begin(extractor, entry, err);
+    while (code == ATL_OK && entry->size > 0 && !entry->is_reference) {
+        code = atl_tar_read(reader, &block, err);
+        if (code != ATL_OK || block.bytes == NULL)
+            break;
+        code = atl_extractor_write(extractor, block.offset, block.bytes, block.size, err);
+    }
+    return code == ATL_OK ? atl_extractor_end(extractor, entry, err) : code;
+}
+
 struct atl_tar_reader *atl_tar_reader_new(int fd, const struct atl_tar_options *options)
 {
     struct atl_tar_reader *reader = atl_new0(struct atl_tar_reader);
-    *reader =
-        (struct atl_tar_reader){.in = archive_read_new(), .fd = fd, .options = *options, .entry.path = ""};
-    atl_assert(reader->in != NULL);
+    *reader = (struct atl_tar_reader){.in = options->template_archive,
+                                      .is_open = options->template_archive != NULL,
+                                      .fd = fd,
+                                      .options = *options,
+                                      .entry.path = ""};
     /* The first call reads the list of iconv's modules. Later, that path may hold files of the archive. */
     (void)iconv_close(iconv_open("ASCII", "UTF-8"));
+    if (options->template_archive != NULL)
+        return reader;
+    reader->in = archive_read_new();
+    atl_assert(reader->in != NULL);
     archive_read_support_format_tar(reader->in);
     if (options->may_be_compressed) {
         archive_read_support_filter_gzip(reader->in);
@@ -244,6 +268,7 @@ void atl_tar_reader_free(struct atl_tar_reader **reader)
     ATL_FREE_AT_EXIT struct atl_tar_reader *old = ATL_STEAL(*reader);
     if (old == NULL)
         return;
-    (void)archive_read_free(old->in); /* the callers have reported all errors */
+    if (old->options.template_archive == NULL)
+        (void)archive_read_free(old->in); /* the callers have reported all errors */
     atl_arena_done(&old->arena);
 }

@@ -2,7 +2,9 @@
 #ifndef ATL_BACKUP_TAR_READER_H
 #define ATL_BACKUP_TAR_READER_H
 
-#include "backup/format/pxar.h"
+#include "backup/extract.h"
+
+struct archive;
 
 struct atl_tar_options {
     bool may_be_compressed; /* runs the program lzop for its format */
@@ -15,6 +17,11 @@ struct atl_tar_options {
      * ATL_PXAR_HEADER_SIZE bytes behind payload_offset.
      */
     size_t references_max;
+    /*
+     * An open archive of libarchive, borrowed, which replaces the descriptor. Many programs write templates,
+     * so the reader accepts warnings and a missing end mark, and leaves invalid paths to the extractor.
+     */
+    struct archive *template_archive;
 };
 
 /* Errors of all functions: ATL_E_INVALID "the archive is damaged ...". */
@@ -38,5 +45,9 @@ struct atl_tar_block {
 };
 ATL_MUST_CHECK enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *ret_block,
                                           struct atl_error *err);
+
+/* Extracts the entry that atl_tar_next() has returned. Errors: also those of the extractor. */
+ATL_MUST_CHECK enum atl_code atl_tar_extract(struct atl_tar_reader *reader, struct atl_extractor *extractor,
+                                             const struct atl_pxar_entry *entry, struct atl_error *err);
 
 #endif

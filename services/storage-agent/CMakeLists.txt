@@ -11,7 +11,7 @@ atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_cr
   drivers/device.c drivers/device_create.c drivers/mounted.c worker/client.c worker/health.c worker/holders.c
   transfer/zeros.c drivers/luns.c
   transfer/folder_copy.c transfer/folder_copy_data.c transfer/folder_tar.c transfer/run.c transfer/source.c
-  LIBS storage_agent_core atl_failed_logs atl_pbs atl_io Threads::Threads)
+  LIBS storage_agent_core atl_extract atl_failed_logs atl_pbs atl_io Threads::Threads)
 atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_scan.c
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c content/rpc_copy.c content/rpc_stream.c
   content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c content/task_native.c
@@ -25,7 +25,8 @@ target_sources(storage_agent_drivers PRIVATE worker/lock.c drivers/group.c drive
 target_link_libraries(storage_agent_drivers PUBLIC atl_store_client)
 target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c content/rpc_about.c)
 atl_service(storage-files files/helper.c LIBS storage_agent_drivers)
-add_dependencies(atoll-storage-agent atoll-storage-files)
+atl_service(storage-tar files/tar.c LIBS atl_file_streams)
+add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar)
 add_subdirectory(backup)
 add_subdirectory(core/download)
 add_subdirectory(disks)

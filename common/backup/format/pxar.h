@@ -45,6 +45,8 @@ struct atl_pxar_entry {
     uint32_t gid;
     int64_t mtime_s;
     uint32_t mtime_ns;
+    int64_t atime_s; /* only for copies; archives have no access times */
+    uint32_t atime_ns;
     uint64_t size; /* of a file */
     const char
         *link; /* the text of a symbolic link; the path of a hard link's target, in the form of `path` */

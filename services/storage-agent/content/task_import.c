@@ -38,7 +38,7 @@ static size_t count_last_zeros(const uint8_t *bytes, size_t size)
 
 /* --- folders --- */
 
-/* tar accepts an archive that ends after any file, and it may stop reading at the archive's end. */
+/* An archive that lacks its end mark gets the same error as any other short stream. */
 static enum atl_code feed_archive(struct storage_stream *stream, int to, struct atl_error *err)
 {
     uint64_t last_zeros = 0;

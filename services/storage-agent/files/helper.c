@@ -118,12 +118,14 @@ static enum atl_code copy_folder(struct operation *operation)
 /* Returns the program to start, or NULL if the helper does not run it in this way. */
 static const char *find_tool(const char *name, bool keeps_capabilities, struct atl_arena *arena)
 {
-    if (strcmp(name, "mkfs.ext4") == 0 || strcmp(name, keeps_capabilities ? "tar" : "qemu-img") == 0)
+    if (strcmp(name, "mkfs.ext4") == 0 || (!keeps_capabilities && strcmp(name, "qemu-img") == 0))
         return name;
+    static const char *const siblings[] = {"atoll-fetch", "atoll-import", "atoll-storage-tar"};
     const char *slash = strrchr(name, '/');
-    if (slash == NULL || (strcmp(slash, "/atoll-fetch") != 0 && strcmp(slash, "/atoll-import") != 0))
-        return NULL;
-    return storage_run_sibling(slash + 1, arena);
+    for (size_t i = 0; slash != NULL && i < ATL_COUNT(siblings); i++)
+        if (strcmp(slash + 1, siblings[i]) == 0)
+            return storage_run_sibling(siblings[i], arena);
+    return NULL;
 }
 
 static void on_tool_ended(const struct atl_process_end *end, void *user)

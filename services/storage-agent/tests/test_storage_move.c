@@ -168,6 +168,32 @@ static void a_folder_keeps_owners_modes_links_and_attributes(void **state)
     shell(bench, "test -z \"$(ls -A other/images/100)\"");
 }
 
+/* Nodes of earlier releases use GNU tar with these options. */
+static void folders_are_exchanged_with_gnu_tar(void **state)
+{
+    shell(
+        *state,
+        "mkdir -p from/etc/deep to_gnu from_gnu && cd from && echo text >etc/file && ln etc/file etc/same &&"
+        "ln -s /nowhere link && ln link link2 && mkfifo pipe && mknod null c 1 3 && truncate -s 9M sparse &&"
+        "echo end >>sparse && for size in 131000 300001 1500001; do head -c $size /dev/urandom >$size; done "
+        "&&"
+        "touch $(printf %0200d 1) && chown -hR 100000:100005 . && chmod 4755 etc/file &&"
+        "setfattr -n user.note -v kept etc/deep && setfattr -n system.posix_acl_default"
+        " -v 0x0200000001000700ffffffff02000500a786010004000500ffffffff10000500ffffffff20000000ffffffff etc");
+    shell(
+        *state,
+        "gnu() { tar --file=/proc/self/fd/3 --numeric-owner --acls --xattrs '--xattrs-include=*' \"$@\"; };"
+        "list() { (cd $1 && find . -printf '%p %y %m %U %G %n %l %T@\\n' | sort &&"
+        " find . | sort | xargs getfattr -d -h -m - && find . -type f | sort | xargs sha256sum) ; };"
+        "own=" ATL_BIN_DIR "/atoll-storage-tar;"
+        "$own pack 3>&1 4<from | gnu -x -C to_gnu --same-owner -p --delay-directory-restore 3<&0 &&"
+        "gnu -c -C from --format=posix --sparse . 3>&1 | $own unpack 3<&0 4<from_gnu &&"
+        "list from >one && grep -q posix_acl one && list to_gnu | diff one - && list from_gnu | diff one - &&"
+        "test $(du -kc to_gnu/sparse from_gnu/sparse | tail -1 | cut -f1) -lt 100");
+    shell(*state, "mkdir -p nested/$(printf 'd/%.0s' $(seq 100)) && ulimit -Sn 64 && test $(" ATL_BIN_DIR
+                  "/atoll-storage-tar pack 3>&1 4<nested | tar -t | wc -l) = 101");
+}
+
 static void a_copy_keeps_to_its_limit_and_can_be_stopped(void **state)
 {
     struct bench *bench = *state;
@@ -300,6 +326,7 @@ int main(void)
         TEST(a_raw_volume_arrives_complete_and_sparse),
         TEST(a_qcow2_volume_brings_its_snapshots),
         TEST(a_folder_keeps_owners_modes_links_and_attributes),
+        TEST(folders_are_exchanged_with_gnu_tar),
         TEST(a_copy_keeps_to_its_limit_and_can_be_stopped),
         TEST(an_interrupted_or_invalid_transfer_leaves_no_files),
         TEST(an_impossible_transfer_is_rejected_early),

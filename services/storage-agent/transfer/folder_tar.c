@@ -12,7 +12,7 @@
 
 struct storage_archive {
     pthread_t thread;
-    const char *const *argv;
+    const char *action; /* "pack" or "unpack" */
     int folder;
     int tar_fd; /* tar's end of the pipe, closed when it has ended */
     int caller_fd;
@@ -20,21 +20,13 @@ struct storage_archive {
     struct atl_error err;
 };
 
-#define COMMON_OPTIONS                                                                                       \
-    "--file=/proc/self/fd/3", "--directory=/proc/self/fd/4", "--numeric-owner", "--acls", "--xattrs",        \
-        "--xattrs-include=*"
-
-static const char *const pack[] = {
-    "tar", "--create", COMMON_OPTIONS, "--format=posix", "--sparse", "--one-file-system", ".", NULL};
-static const char *const unpack[] = {
-    "tar", "--extract", COMMON_OPTIONS, "--same-owner", "--same-permissions", "--delay-directory-restore",
-    NULL};
-
 static void *run_tar(void *user)
 {
     struct storage_archive *archive = user;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {storage_run_sibling("atoll-storage-tar", &arena), archive->action, NULL};
     const int fds[] = {archive->tar_fd, archive->folder};
-    const struct storage_run tar = {.argv = archive->argv,
+    const struct storage_run tar = {.argv = argv,
                                     .fds = fds,
                                     .fd_count = ATL_COUNT(fds),
                                     .cancel = archive->cancel,
@@ -60,12 +52,12 @@ static enum atl_code start_thread(struct storage_archive *archive, struct storag
     return ATL_OK;
 }
 
-static struct storage_archive *archive_new(int folder, const atomic_bool *cancel, const char *const *argv)
+static struct storage_archive *archive_new(int folder, const atomic_bool *cancel, const char *action)
 {
     struct storage_archive *archive = atl_new0(struct storage_archive);
     archive->folder = folder;
     archive->cancel = cancel;
-    archive->argv = argv;
+    archive->action = action;
     return archive;
 }
 
@@ -80,7 +72,7 @@ enum atl_code storage_archive_pack(int folder, const atomic_bool *cancel,
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return fail_pipe(err);
-    struct storage_archive *archive = archive_new(folder, cancel, pack);
+    struct storage_archive *archive = archive_new(folder, cancel, "pack");
     archive->caller_fd = ends[0];
     archive->tar_fd = ends[1];
     return start_thread(archive, ret_archive, ret_fd, err);
@@ -92,7 +84,7 @@ enum atl_code storage_archive_unpack(int folder, const atomic_bool *cancel,
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return fail_pipe(err);
-    struct storage_archive *archive = archive_new(folder, cancel, unpack);
+    struct storage_archive *archive = archive_new(folder, cancel, "unpack");
     archive->caller_fd = ends[1];
     archive->tar_fd = ends[0];
     return start_thread(archive, ret_archive, ret_fd, err);

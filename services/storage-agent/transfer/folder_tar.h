@@ -1,6 +1,6 @@
 /*
- * Streams a folder through tar, with owners, modes, links, holes, extended attributes and ACLs. tar runs
- * concurrently, while the caller reads or writes the other end of a pipe.
+ * Streams a folder as a tar archive, with owners, modes, links, holes, extended attributes and ACLs.
+ * atoll-storage-tar runs concurrently, while the caller reads or writes the other end of a pipe.
  */
 #ifndef STORAGE_ARCHIVE_H
 #define STORAGE_ARCHIVE_H

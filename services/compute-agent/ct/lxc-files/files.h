@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 
 #include "atoll/lxc/v1/files.pb-c.h"
-#include "backup/file_stream.h"
-#include "backup/format/tar.h"
+#include "backup/file_writer.h"
 #include "backup/tar_reader.h"
+#include "backup/walk.h"
 #include "ct/helper/helper.h"
 
 /* Descriptors inside the sandbox. */
@@ -70,27 +70,12 @@ struct compute_ct_walk {
 };
 /* Visits the entries of all volumes in the order of an archive. Follows no link. */
 ATL_MUST_CHECK enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err);
-/* Converts errno to ATL_E_IO. */
-enum atl_code compute_ct_fail_read(const char *path, struct atl_error *err);
 
 /* --- output.c --- */
 
-enum { COMPUTE_CT_COPY_BYTES = 1 << 20 };
-
-/* The bytes of a file: `size` bytes at `start` of a descriptor. */
-struct compute_ct_content {
-    int fd;
-    uint64_t start;
-    uint64_t size;
-};
-/* Returns the first range without holes at or after `offset`; its size is 0 if there is none. */
-struct atl_tar_extent compute_ct_find_extent(const struct compute_ct_content *content, uint64_t offset);
-
 struct compute_ct_output {
-    struct atl_file_stream *stream;
-    struct atl_pxar_writer *pxar; /* NULL: tar */
+    struct atl_file_writer writer;
     struct compute_ct_meter meter;
-    uint8_t *buffer; /* COMPUTE_CT_COPY_BYTES */
 };
 #define COMPUTE_CT_OUTPUT_AT_EXIT ATL_CLEANUP(compute_ct_output_done)
 ATL_MUST_CHECK enum atl_code compute_ct_output_init(struct compute_ct_output *output,
@@ -100,10 +85,8 @@ void compute_ct_output_done(struct compute_ct_output *output);
 /* content: empty unless the entry is a file that is not a reference. */
 ATL_MUST_CHECK enum atl_code compute_ct_output_add(struct compute_ct_output *output,
                                                    const struct atl_pxar_entry *entry,
-                                                   const struct compute_ct_content *content,
+                                                   const struct atl_file_content *content,
                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_output_finish(struct compute_ct_output *output,
-                                                      struct atl_error *err);
 
 /* --- save.c and restore.c --- */
 

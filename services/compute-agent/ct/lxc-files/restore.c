@@ -26,20 +26,6 @@ static void on_progress(size_t size, void *user)
     compute_ct_meter_add(&((struct restore_op *)user)->meter, size);
 }
 
-static enum atl_code extract_member(struct atl_extractor *extractor, struct atl_tar_reader *reader,
-                                    const struct atl_pxar_entry *entry, struct atl_error *err)
-{
-    struct atl_tar_block block = {0};
-    enum atl_code code = atl_extractor_begin(extractor, entry, err);
-    while (code == ATL_OK && entry->size > 0 && !entry->is_reference) {
-        code = atl_tar_read(reader, &block, err);
-        if (code != ATL_OK || block.bytes == NULL)
-            break;
-        code = atl_extractor_write(extractor, block.offset, block.bytes, block.size, err);
-    }
-    return code == ATL_OK ? atl_extractor_end(extractor, entry, err) : code;
-}
-
 static enum atl_code extract_tar(int root, const struct atl_extract_options *options,
                                  const struct atl_tar_options *names, struct atl_error *err)
 {
@@ -49,7 +35,7 @@ static enum atl_code extract_tar(int root, const struct atl_extract_options *opt
     enum atl_code code = ATL_OK;
     while (code == ATL_OK && (code = atl_tar_next(reader, &entry, err)) == ATL_OK && entry != NULL)
         if (strcmp(entry->path, ATL_TAR_CONFIG) != 0 && strcmp(entry->path, ATL_TAR_FIREWALL) != 0)
-            code = extract_member(extractor, reader, entry, err);
+            code = atl_tar_extract(reader, extractor, entry, err);
     return code == ATL_OK ? atl_extractor_finish(extractor, err) : code;
 }
 

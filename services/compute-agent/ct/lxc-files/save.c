@@ -65,13 +65,13 @@ static enum atl_code save_entry(const struct atl_pxar_entry *found, const char *
     struct save_op *op = user;
     struct atl_pxar_entry entry = *found;
     if (!needs_content(op, &entry))
-        return compute_ct_output_add(op->output, &entry, &(struct compute_ct_content){.fd = -1}, err);
+        return compute_ct_output_add(op->output, &entry, &(struct atl_file_content){.fd = -1}, err);
     ATL_CLOSE_AT_EXIT int fd = open(name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
-        return compute_ct_fail_read(entry.path, err);
+        return atl_walk_fail(entry.path, err);
     /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
-    return compute_ct_output_add(op->output, &entry,
-                                 &(struct compute_ct_content){.fd = fd, .size = entry.size}, err);
+    return compute_ct_output_add(op->output, &entry, &(struct atl_file_content){.fd = fd, .size = entry.size},
+                                 err);
 }
 
 /* --- a running container --- */
@@ -81,17 +81,17 @@ static enum atl_code save_entry(const struct atl_pxar_entry *found, const char *
 static enum atl_code copy_to_scratch(struct save_op *op, const struct atl_pxar_entry *entry, int fd,
                                      uint64_t *ret_start, struct atl_error *err)
 {
-    const struct compute_ct_content content = {.fd = fd, .size = entry->size};
+    const struct atl_file_content content = {.fd = fd, .size = entry->size};
     const uint64_t start = op->scratch_end;
-    uint8_t *buffer = op->output->buffer;
+    uint8_t *buffer = op->output->writer.buffer;
     op->scratch_end += (entry->size + SCRATCH_BLOCK - 1) / SCRATCH_BLOCK * SCRATCH_BLOCK;
-    for (struct atl_tar_extent rest = compute_ct_find_extent(&content, 0); rest.size > 0;) {
+    for (struct atl_tar_extent rest = atl_file_find_extent(&content, 0); rest.size > 0;) {
         errno = ENODATA;
         const ssize_t got =
-            pread(fd, buffer, rest.size < COMPUTE_CT_COPY_BYTES ? rest.size : COMPUTE_CT_COPY_BYTES,
+            pread(fd, buffer, rest.size < ATL_FILE_WRITER_BYTES ? rest.size : ATL_FILE_WRITER_BYTES,
                   (off_t)rest.offset);
         if (got <= 0)
-            return compute_ct_fail_read(entry->path, err);
+            return atl_walk_fail(entry->path, err);
         if (lseek(COMPUTE_CT_SCRATCH_FD, (off_t)(start + rest.offset), SEEK_SET) < 0 ||
             !atl_write_all(COMPUTE_CT_SCRATCH_FD, buffer, (size_t)got))
             return atl_fail(err, ATL_E_LIMIT, NULL,
@@ -101,7 +101,7 @@ static enum atl_code copy_to_scratch(struct save_op *op, const struct atl_pxar_e
         rest.offset += (uint64_t)got;
         rest.size -= (uint64_t)got;
         if (rest.size == 0)
-            rest = compute_ct_find_extent(&content, rest.offset);
+            rest = atl_file_find_extent(&content, rest.offset);
     }
     *ret_start = start;
     return ATL_OK;
@@ -139,8 +139,7 @@ static enum atl_code stage_entry(const struct atl_pxar_entry *entry, const char 
     if (!needs_content(op, &staged->entry) || atl_key_table_get(&op->drafts, entry->stamp, &staged->start))
         return ATL_OK;
     ATL_CLOSE_AT_EXIT int fd = open(name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    return fd >= 0 ? copy_to_scratch(op, entry, fd, &staged->start, err)
-                   : compute_ct_fail_read(entry->path, err);
+    return fd >= 0 ? copy_to_scratch(op, entry, fd, &staged->start, err) : atl_walk_fail(entry->path, err);
 }
 
 /* A write through a memory mapping changes the ctime only if the page was clean. */
@@ -149,7 +148,7 @@ static enum atl_code sync_volumes(const Atoll__Lxc__V1__FilesSpec *spec, struct 
     for (size_t i = 0; i < spec->n_volume; i++) {
         ATL_CLOSE_AT_EXIT int fd = open(spec->volume[i]->mount->slot, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd < 0 || syncfs(fd) != 0)
-            return compute_ct_fail_read(spec->volume[i]->path, err);
+            return atl_walk_fail(spec->volume[i]->path, err);
     }
     return ATL_OK;
 }
@@ -177,8 +176,8 @@ static enum atl_code save_running(struct save_op *op, const Atoll__Lxc__V1__File
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot write to scratch space: %s", strerror(errno));
     for (size_t i = 0; code == ATL_OK && i < op->staged_count; i++) {
         const struct atl_pxar_entry *entry = &op->staged[i].entry;
-        const struct compute_ct_content content = {COMPUTE_CT_SCRATCH_FD, op->staged[i].start,
-                                                   entry->is_reference ? 0 : entry->size};
+        const struct atl_file_content content = {COMPUTE_CT_SCRATCH_FD, op->staged[i].start,
+                                                 entry->is_reference ? 0 : entry->size};
         code = compute_ct_output_add(op->output, entry, &content, err);
     }
     return code;
@@ -203,5 +202,5 @@ enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec, struc
     atl_key_table_done(&op.previous);
     atl_key_table_done(&op.drafts);
     atl_arena_done(&op.arena);
-    return code == ATL_OK ? compute_ct_output_finish(&output, err) : code;
+    return code == ATL_OK ? atl_file_writer_finish(&output.writer, err) : code;
 }

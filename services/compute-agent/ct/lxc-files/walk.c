@@ -1,12 +1,8 @@
 /* Walks through the volumes of a container as one tree. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/sysmacros.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "ct/lxc-files/files.h"
@@ -21,13 +17,8 @@ struct walker {
     uint64_t *excluded_counts;                 /* for each of its patterns */
     uint64_t excluded_by_files;                /* .pxarexclude */
     size_t name_count;                         /* of all open folders */
-    struct atl_key_table links;                /* inode -> index in link_paths */
-    char **link_paths;
-    size_t link_capacity;
+    struct atl_walker *files;
     struct atl_arena arena;
-    struct atl_arena entry_arena;
-    char names[XATTR_LIST_MAX];
-    char value[XATTR_SIZE_MAX];
 };
 
 struct folder {
@@ -35,45 +26,20 @@ struct folder {
     const char *path;
     size_t volume;
     const struct compute_ct_exclude *excludes; /* of .pxarexclude files */
+    struct atl_arena *arena;                   /* of the names */
+    bool is_top;                               /* of its volume */
+    size_t count_max;
     char **names;
     size_t count;
     size_t capacity;
 };
 
-enum atl_code compute_ct_fail_read(const char *path, struct atl_error *err)
-{
-    return atl_fail(err, ATL_E_IO, NULL, "cannot read '/%.200s': %s", path, strerror(errno));
-}
-
 static enum atl_code fail_entry(const struct walker *walker, const char *path, struct atl_error *err)
 {
-    return walker->walk->is_draft ? ATL_OK : compute_ct_fail_read(path, err);
+    return walker->walk->is_draft ? ATL_OK : atl_walk_fail(path, err);
 }
 
 /* --- entries --- */
-
-static bool read_xattrs(struct walker *walker, const char *name, struct atl_pxar_entry *entry)
-{
-    struct atl_arena *arena = &walker->entry_arena;
-    struct atl_pxar_xattr *xattrs = NULL;
-    size_t capacity = 0;
-    const ssize_t length = llistxattr(name, walker->names, sizeof walker->names);
-    for (const char *key = walker->names; key < walker->names + (length > 0 ? length : 0);
-         key += strlen(key) + 1) {
-        if (strcmp(key, "security.selinux") == 0) /* belongs to the host */
-            continue;
-        const ssize_t size = lgetxattr(name, key, walker->value, sizeof walker->value);
-        if (size < 0 && (errno == ENODATA || errno == EOVERFLOW)) /* the container cannot read it either */
-            continue;
-        if (size < 0)
-            return false;
-        xattrs = atl_arena_grow(arena, xattrs, entry->xattr_count, &capacity, sizeof *xattrs);
-        xattrs[entry->xattr_count++] =
-            (struct atl_pxar_xattr){key, atl_arena_copy(arena, walker->value, (size_t)size), (size_t)size};
-    }
-    entry->xattrs = xattrs;
-    return length >= 0 || errno == EOPNOTSUPP;
-}
 
 /* Users can set the mtime, and a rename can put another file at a path. Nobody can set the ctime. */
 static struct atl_key stamp_of(const struct walker *walker, const char *path, const struct stat *info)
@@ -87,55 +53,19 @@ static struct atl_key stamp_of(const struct walker *walker, const char *path, co
     return atl_key_of(text, strlen(text));
 }
 
-/* Returns the earlier path of a file with several links, or NULL. */
-static const char *find_link(struct walker *walker, size_t volume, const char *path, const struct stat *info)
-{
-    const uint64_t inode[] = {volume, info->st_dev, info->st_ino};
-    const struct atl_key key = atl_key_of(inode, sizeof inode);
-    uint64_t index = walker->links.count;
-    if (atl_key_table_get(&walker->links, key, &index))
-        return walker->link_paths[index];
-    walker->link_paths =
-        atl_arena_grow(&walker->arena, walker->link_paths, index, &walker->link_capacity, sizeof(char *));
-    walker->link_paths[index] = atl_arena_strdup(&walker->arena, path);
-    atl_key_table_put(&walker->links, key, index);
-    return NULL;
-}
-
-/* name: the entry in the working folder. */
+/* name: the entry in the working folder; NULL: it does not exist. */
 static enum atl_code visit_entry(struct walker *walker, size_t volume, const char *path, const char *name,
                                  const struct stat *info, struct atl_error *err)
 {
     const struct compute_ct_walk *walk = walker->walk;
-    struct atl_pxar_entry entry = {.path = path,
-                                   .kind = (enum atl_pxar_kind)((info->st_mode & S_IFMT) >> 12),
-                                   .mode = info->st_mode & 07777,
-                                   .uid = info->st_uid,
-                                   .gid = info->st_gid,
-                                   .mtime_s = info->st_mtim.tv_sec,
-                                   .mtime_ns = (uint32_t)info->st_mtim.tv_nsec,
-                                   .major = major(info->st_rdev),
-                                   .minor = minor(info->st_rdev)};
-    atl_arena_reset(&walker->entry_arena);
-    if (entry.kind == ATL_PXAR_FILE && info->st_nlink > 1)
-        entry.link = find_link(walker, volume, path, info);
-    if (entry.link != NULL)
-        entry.kind = ATL_PXAR_HARDLINK;
-    if (entry.kind == ATL_PXAR_FILE) {
-        entry.size = (uint64_t)info->st_size;
+    const struct atl_walk_item item = {.path = path, .fd = -1, .name = name, .info = *info, .volume = volume};
+    struct atl_pxar_entry entry = atl_walker_describe(walker->files, &item);
+    if (entry.kind == ATL_PXAR_FILE)
         entry.stamp = stamp_of(walker, path, info);
-    }
     if (walk->is_draft)
         return entry.kind == ATL_PXAR_FILE ? walk->visit(&entry, name, walk->user, err) : ATL_OK;
-    if (entry.kind == ATL_PXAR_SYMLINK) {
-        char *link = atl_arena_alloc(&walker->entry_arena, PATH_MAX + 1);
-        if (readlink(name, link, PATH_MAX) <= 0)
-            return compute_ct_fail_read(path, err);
-        entry.link = link;
-    }
-    if (entry.kind != ATL_PXAR_HARDLINK && name != NULL && !read_xattrs(walker, name, &entry))
-        return compute_ct_fail_read(path, err);
-    return walk->visit(&entry, name, walk->user, err);
+    const enum atl_code code = name != NULL ? atl_walker_complete(walker->files, &item, &entry, err) : ATL_OK;
+    return code == ATL_OK ? walk->visit(&entry, name, walk->user, err) : code;
 }
 
 /* --- folders --- */
@@ -149,10 +79,11 @@ static const char *path_below(const char *path, const char *folder)
     return strncmp(path, folder, length) == 0 && path[length] == '/' ? path + length + 1 : NULL;
 }
 
-static void add_name(struct folder *folder, const char *name, size_t length, struct atl_arena *arena)
+static void add_name(struct folder *folder, const char *name, size_t length)
 {
-    folder->names = atl_arena_grow(arena, folder->names, folder->count, &folder->capacity, sizeof(char *));
-    folder->names[folder->count++] = atl_arena_strndup(arena, name, length);
+    folder->names =
+        atl_arena_grow(folder->arena, folder->names, folder->count, &folder->capacity, sizeof(char *));
+    folder->names[folder->count++] = atl_arena_strndup(folder->arena, name, length);
 }
 
 static int compare_names(const void *left, const void *right)
@@ -176,24 +107,12 @@ static size_t names_max(const struct walker *walker)
 }
 
 /* Stops after one name more than the limit allows. */
-static bool read_names(const struct walker *walker, struct folder *folder, struct atl_arena *arena)
+static enum atl_code on_name(const char *name, void *user, ATL_UNUSED struct atl_error *err)
 {
-    const bool is_top = strcmp(walker->spec->volume[folder->volume]->path, folder->path) == 0;
-    DIR *stream = opendir(".");
-    if (stream == NULL)
-        return false;
-    const struct dirent *item = NULL;
-    for (errno = 0;
-         walker->name_count + folder->count <= names_max(walker) && (item = readdir(stream)) != NULL;
-         errno = 0) {
-        const char *name = item->d_name;
-        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !(is_top && strcmp(name, "lost+found") == 0))
-            add_name(folder, name, strlen(name), arena);
-    }
-    const int why = errno;
-    (void)closedir(stream); /* read-only */
-    errno = why;
-    return why == 0;
+    struct folder *folder = user;
+    if (!folder->is_top || strcmp(name, "lost+found") != 0)
+        add_name(folder, name, strlen(name));
+    return folder->count > folder->count_max ? ATL_E_LIMIT : ATL_OK;
 }
 
 static void read_excludes(struct folder *folder, struct atl_arena *arena)
@@ -215,18 +134,22 @@ static enum atl_code walk_child(struct walker *walker, const struct folder *pare
 static enum atl_code walk_names(struct walker *walker, struct folder *folder, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    if (folder->fd >= 0 && !is_covered(walker, folder->path) && !read_names(walker, folder, &arena))
-        return fail_entry(walker, folder->path, err);
+    folder->arena = &arena;
+    folder->count_max = names_max(walker) - walker->name_count;
+    if (folder->fd >= 0 && !is_covered(walker, folder->path) &&
+        atl_walk_names(folder->fd, folder->path, on_name, folder, walker->walk->is_draft ? NULL : err) ==
+            ATL_E_IO)
+        return walker->walk->is_draft ? ATL_OK : ATL_E_IO;
     if (folder->count > 0 && walker->spec->pxar)
         read_excludes(folder, &arena);
     for (size_t i = 0; i < walker->spec->n_volume; i++) {
         const char *rest = path_below(walker->spec->volume[i]->path, folder->path);
         if (rest != NULL)
-            add_name(folder, rest, strcspn(rest, "/"), &arena);
+            add_name(folder, rest, strcspn(rest, "/"));
     }
     if (folder->count == 0)
         return ATL_OK;
-    if (walker->name_count + folder->count > names_max(walker))
+    if (folder->count > folder->count_max)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "'/%.200s' and its parents hold more than %zu entries; raise pbs-entries-max",
                         folder->path, names_max(walker));
@@ -277,6 +200,7 @@ static enum atl_code walk_volume(struct walker *walker, struct folder *top, size
 {
     ATL_FREE_AT_EXIT char *name = atl_format("/%s", walker->spec->volume[volume]->mount->slot);
     top->volume = volume;
+    top->is_top = true;
     return volume > 0 && is_excluded(walker, top, true) ? ATL_OK : walk_folder(walker, top, name, err);
 }
 
@@ -323,6 +247,7 @@ enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct a
     ATL_FREE_AT_EXIT struct walker *walker = atl_new0(struct walker);
     struct folder root = {.path = ""};
     walker->walk = walk;
+    walker->files = atl_walker_new(true);
     walker->spec = walk->spec;
     for (size_t i = 0; i < walk->spec->n_exclude; i++)
         walker->excludes =
@@ -331,8 +256,7 @@ enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct a
     enum atl_code code = walk_volume(walker, &root, 0, err);
     if (code == ATL_OK && !walk->is_draft)
         log_exclusions(walker);
-    atl_key_table_done(&walker->links);
+    atl_walker_free(&walker->files);
     atl_arena_done(&walker->arena);
-    atl_arena_done(&walker->entry_arena);
     return code;
 }

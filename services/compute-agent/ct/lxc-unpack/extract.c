@@ -1,12 +1,14 @@
 /* Writes the entries of a tar archive to the root folder. */
-#include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/tar_reader.h"
 #include "ct/lxc-unpack/unpack.h"
+#include "io/fs.h"
 #include "io/wait.h"
 
 enum {
@@ -70,8 +72,9 @@ void compute_ct_remove_tree(const char *path)
 }
 
 /* Sleeps until the bytes written so far are within the bandwidth limit. */
-static void limit_bandwidth(struct compute_ct_unpack *unpack, size_t size)
+static void limit_bandwidth(size_t size, void *user)
 {
+    struct compute_ct_unpack *unpack = user;
     if (unpack->spec->limit_kib_s == 0)
         return;
     if (unpack->started == 0)
@@ -82,123 +85,58 @@ static void limit_bandwidth(struct compute_ct_unpack *unpack, size_t size)
     (void)atl_wait_sleep(due - atl_clock_monotonic(), NULL);
 }
 
-static bool is_full(int why)
-{
-    return why == ENOSPC || why == EDQUOT || why == EFBIG;
-}
-
-/* Adds the errno text, because libarchive often reports only "Can't create". */
-static enum atl_code fail_write(struct archive *out, const char *what, const char *name,
-                                struct atl_error *err)
-{
-    int why = archive_errno(out);
-    const char *text = archive_error_string(out);
-    const char *reason = why > 0 ? strerror(why) : "";
-    bool has_reason = text != NULL && (reason[0] == '\0' || strstr(text, reason) != NULL);
-    return atl_fail(err, ATL_E_IO, NULL, "cannot %s '%.200s': %s%s%s%s", what, name, text != NULL ? text : "",
-                    has_reason ? "" : ": ", has_reason ? "" : reason,
-                    is_full(why) ? "; the volume or its storage is too small for the template" : "");
-}
-
-static enum atl_code copy_data(struct compute_ct_unpack *unpack, struct archive *in, struct archive *out,
-                               const char *name, struct atl_error *err)
-{
-    const void *block = NULL;
-    size_t size = 0;
-    la_int64_t offset = 0;
-    for (;;) {
-        int got = archive_read_data_block(in, &block, &size, &offset);
-        if (got == ARCHIVE_EOF)
-            return ATL_OK;
-        if (got < ARCHIVE_WARN)
-            return atl_fail(err, ATL_E_INVALID, "ostemplate", "the template is damaged at '%.200s': %s", name,
-                            archive_error_string(in));
-        if (archive_write_data_block(out, block, size, offset) < ARCHIVE_OK) /* it warns of a failed write */
-            return fail_write(out, "write", name, err);
-        limit_bandwidth(unpack, size);
-    }
-}
-
 /* Devices come from the host when the container starts, so those of the archive are left out. */
-static bool should_extract(struct archive_entry *entry)
+static bool should_extract(const struct atl_pxar_entry *entry)
 {
-    mode_t type = archive_entry_filetype(entry);
-    const char *name = archive_entry_pathname(entry);
-    if (name == NULL || (archive_entry_hardlink(entry) == NULL && (type == AE_IFCHR || type == AE_IFBLK)))
-        return false;
-    while (strncmp(name, "./", 2) == 0)
-        name += 2;
-    return strncmp(name, "dev/", 4) != 0 || name[4] == '\0';
+    return entry->kind != ATL_PXAR_CHARACTER && entry->kind != ATL_PXAR_BLOCK &&
+           strncmp(entry->path, "dev/", 4) != 0;
 }
 
 /* Prepares an entry of an image's layer. Returns false for a whiteout, which image.c has applied. */
-static bool prepare_layer_entry(struct archive_entry *entry)
+static bool prepare_layer_entry(const struct atl_pxar_entry *entry)
 {
-    ATL_FREE_AT_EXIT char *name = atl_strdup(compute_ct_entry_name(entry));
     struct stat info;
-    if (strncmp(name, ".wh.", 4) == 0 || strstr(name, "/.wh.") != NULL)
+    if (strncmp(entry->path, ".wh.", 4) == 0 || strstr(entry->path, "/.wh.") != NULL)
         return false;
-    for (size_t length = strlen(name); length > 0 && name[length - 1] == '/'; length--)
-        name[length - 1] = '\0'; /* lstat() would follow a link */
-    bool is_folder = archive_entry_filetype(entry) == AE_IFDIR;
-    if (lstat(name, &info) == 0 && S_ISDIR(info.st_mode) != is_folder)
-        compute_ct_remove_tree(name);
+    if (lstat(entry->path, &info) == 0 && S_ISDIR(info.st_mode) != (entry->kind == ATL_PXAR_FOLDER))
+        compute_ct_remove_tree(entry->path);
     return true;
 }
 
-/* A warning means that an attribute is lost. Templates have some that a container cannot hold. */
-static bool has_failed(struct archive *out, int result)
+static enum atl_code extract_entries(struct compute_ct_unpack *unpack, struct atl_tar_reader *reader,
+                                     struct atl_extractor *extractor, struct atl_error *err)
 {
-    const int why = archive_errno(out);
-    return result < ARCHIVE_WARN || (result == ARCHIVE_WARN && (is_full(why) || why == EIO));
-}
-
-static enum atl_code copy_entry(struct compute_ct_unpack *unpack, struct archive *in, struct archive *out,
-                                struct archive_entry *entry, struct atl_error *err)
-{
-    const char *name = archive_entry_pathname(entry);
-    int got = archive_write_header(out, entry);
-    if (has_failed(out, got))
-        return fail_write(out, "create", name, err);
+    const struct atl_pxar_entry *entry = NULL;
     enum atl_code code = ATL_OK;
-    if (!archive_entry_size_is_set(entry) || archive_entry_size(entry) > 0)
-        code = copy_data(unpack, in, out, name, err);
-    if (code == ATL_OK && has_failed(out, archive_write_finish_entry(out)))
-        code = fail_write(out, "finish", name, err);
-    return code;
+    while ((code = atl_tar_next(reader, &entry, err)) == ATL_OK && entry != NULL) {
+        if (++unpack->entries > ENTRIES_MAX)
+            return atl_fail(err, ATL_E_LIMIT, NULL, "the template holds more than %d files", ENTRIES_MAX);
+        if (!should_extract(entry) || (unpack->is_layer && !prepare_layer_entry(entry)))
+            continue;
+        code = atl_tar_extract(reader, extractor, entry, err);
+        if (code == ATL_OK)
+            continue;
+        const bool is_damaged = code != ATL_E_IO && atl_pxar_path_is_valid(entry->path) && entry->size > 0;
+        if (!unpack->spec->ignore_errors || is_damaged || atl_extractor_is_full(extractor))
+            return code;
+        unpack->skipped++;
+    }
+    return code == ATL_OK ? atl_extractor_finish(extractor, err) : code;
 }
 
 enum atl_code compute_ct_extract(struct compute_ct_unpack *unpack, struct archive *in, struct atl_error *err)
 {
-    struct archive_entry *entry = NULL;
-    COMPUTE_CT_ARCHIVE_AT_EXIT struct archive *out = archive_write_disk_new();
-    atl_assert(out != NULL);
-    archive_write_disk_set_options(out, ARCHIVE_EXTRACT_OWNER | ARCHIVE_EXTRACT_PERM | ARCHIVE_EXTRACT_TIME |
-                                            ARCHIVE_EXTRACT_XATTR | ARCHIVE_EXTRACT_ACL |
-                                            ARCHIVE_EXTRACT_SECURE_NODOTDOT | ARCHIVE_EXTRACT_SPARSE);
-    for (;;) {
-        int got = archive_read_next_header(in, &entry);
-        if (got == ARCHIVE_EOF)
-            break;
-        if (got < ARCHIVE_WARN)
-            return atl_fail(err, ATL_E_INVALID, "ostemplate", "the template is damaged: %s",
-                            archive_error_string(in));
-        if (++unpack->entries > ENTRIES_MAX)
-            return atl_fail(err, ATL_E_LIMIT, "ostemplate", "the template holds more than %d files",
-                            ENTRIES_MAX);
-        if (!should_extract(entry) || (unpack->is_layer && !prepare_layer_entry(entry)))
-            continue;
-        enum atl_code code = copy_entry(unpack, in, out, entry, err);
-        bool is_ignored = code == ATL_E_IO && unpack->spec->ignore_errors && !is_full(archive_errno(out));
-        if (is_ignored)
-            unpack->skipped++;
-        else if (code != ATL_OK)
-            return code;
-    }
-    int closed = archive_write_close(out);
-    if (closed != ARCHIVE_OK && is_full(archive_errno(out)))
-        return fail_write(out, "finish", "/", err);
-    if (closed != ARCHIVE_OK)
-        (void)fprintf(stderr, "<4>%s\n", archive_error_string(out));
-    return ATL_OK;
+    const struct atl_extract_options options = {
+        .is_template = true, .on_progress = limit_bandwidth, .user = unpack};
+    struct atl_error error = {0};
+    ATL_CLOSE_AT_EXIT int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    ATL_TAR_READER_AT_EXIT struct atl_tar_reader *reader =
+        atl_tar_reader_new(-1, &(struct atl_tar_options){.template_archive = in});
+    ATL_EXTRACTOR_AT_EXIT struct atl_extractor *extractor = atl_extractor_new(root, &options);
+    const enum atl_code code = extract_entries(unpack, reader, extractor, &error);
+    if (code == ATL_OK)
+        return ATL_OK;
+    return atl_fail(
+        err, code, code == ATL_E_IO ? NULL : "ostemplate", "%s%s", error.text,
+        atl_extractor_is_full(extractor) ? "; the volume or its storage is too small for the template" : "");
 }
