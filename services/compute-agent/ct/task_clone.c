@@ -12,9 +12,9 @@
 #include "core/ct/volume.h"
 #include "ct/task.h"
 #include "guest/crash.h"
+#include "guest/handover.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
-#include "tree/txn.h"
 
 struct clone_op {
     struct compute_ct_task *worker;
@@ -59,17 +59,11 @@ static enum atl_code check_source(struct clone_op *op, struct atl_error *err)
 
 static enum atl_code check_shared(struct clone_op *op, char *storage, struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
-    request.storage = storage;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Check, .input = &request.base, .node = op->request->target};
-    enum atl_code code = atl_task_call_at(op->worker->task, &call, &op->worker->arena, &output, err);
-    if (code != ATL_OK)
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    enum atl_code code =
+        compute_guest_check_storage(&op->worker->guest, storage, op->request->target, &status, err);
+    if (code != ATL_OK || (status->shared && status->on_node))
         return code;
-    const Atoll__Storage__V1__CheckReply *reply = (const void *)output;
-    if (reply->shared && reply->on_node)
-        return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "target",
                     "storage '%s' is not shared with node '%s'; clone on this node, then migrate", storage,
                     op->request->target);
@@ -80,9 +74,7 @@ static enum atl_code link_volume(struct clone_op *op, char *volume, const char *
                                  struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    Atoll__Storage__V1__LinkRequest request = pb_storage_link_request();
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const ProtobufCMessage *output = NULL;
     if (op->request->full || op->request->storage != NULL || op->request->snapname != NULL ||
         !op->checked.now->config->template_)
         return ATL_OK;
@@ -90,16 +82,10 @@ static enum atl_code link_volume(struct clone_op *op, char *volume, const char *
         compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
     if (code != ATL_OK || !info->linkable || !info->grows_outside)
         return code;
-    request.volid = volume;
-    request.vmid = worker->vmid;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Link, .input = &request.base, .to_the_end = true};
-    code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
-    *ret_clone = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
-    atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);
-    return ATL_OK;
+    code = compute_guest_link_volume(&worker->guest, volume, worker->vmid, ret_clone, err);
+    if (code == ATL_OK)
+        atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);
+    return code;
 }
 
 static enum atl_code copy_volume(struct clone_op *op, char *volume, struct atl_error *err)
@@ -159,27 +145,6 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     return code;
 }
 
-static enum atl_code write_clone(struct clone_op *op, struct atl_error *err)
-{
-    struct compute_ct_task *worker = op->worker;
-    if (!is_remote(op))
-        return compute_ct_write_config(worker, err);
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
-    char path[COMPUTE_GUEST_PATH_MAX];
-    compute_guest_path(&compute_ct_kind, op->request->target, worker->vmid, path);
-    compute_ct_doc_write(&worker->doc, &text);
-    atl_txn_init(&txn);
-    txn.patient = true;
-    atl_txn_compare(&txn, worker->guest.file.path, worker->guest.file.revision);
-    atl_txn_rename(&txn, worker->guest.file.path, path);
-    atl_txn_put(&txn, path, text.data, text.length);
-    struct atl_bus *bus = NULL;
-    struct atl_revision revision;
-    enum atl_code code = atl_task_bus(worker->task, &bus, err);
-    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &revision, err) : code;
-}
-
 static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
@@ -220,7 +185,9 @@ static enum atl_code create_clone(struct clone_op *op, struct atl_error *err)
     if (code != ATL_OK)
         return code;
     compute_crash_at_step(worker->task, "ct-clone-set-up");
-    code = write_clone(op, err);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    compute_ct_doc_write(&worker->doc, &text);
+    code = compute_handover_clone(&worker->guest, is_remote(op) ? op->request->target : NULL, &text, err);
     op->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
     return code;
 }

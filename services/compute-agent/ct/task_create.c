@@ -35,12 +35,9 @@ struct create_op {
 /* The allocation reports a storage that cannot be used. */
 static bool has_quotas(struct compute_ct_task *worker, char *storage)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
-    request.storage = storage;
-    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0, &worker->arena,
-                         &output, NULL) == ATL_OK &&
-           ((const Atoll__Storage__V1__CheckReply *)output)->quotas;
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    return compute_guest_check_storage(&worker->guest, storage, NULL, &status, NULL) == ATL_OK &&
+           status->quotas;
 }
 
 static enum atl_code alloc_volume(struct create_op *create_op, const char *field, const char *store,

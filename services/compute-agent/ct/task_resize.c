@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/volume.h"
 #include "ct/journal.h"
 #include "guest/crash.h"
@@ -61,12 +60,7 @@ static enum atl_code grow_image(struct compute_ct_task *worker, const struct dis
         return truncate(disk->info->path, (off_t)bytes) == 0
                    ? ATL_OK
                    : atl_fail(err, ATL_E_IO, NULL, "cannot grow '%s': %s", *disk->volume, strerror(errno));
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = *disk->volume;
-    request.size_bytes = bytes;
-    return atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0, &worker->arena,
-                         &output, err);
+    return compute_guest_resize_volume(&worker->guest, *disk->volume, false, &bytes, err);
 }
 
 static enum atl_code grow_or_undo(struct compute_ct_task *worker, const struct disk *disk, uint64_t bytes,

@@ -10,7 +10,6 @@
 #include "ct/journal.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
-#include "tree/txn.h"
 
 /* --- templates --- */
 
@@ -57,14 +56,10 @@ enum atl_code compute_ct_task_template(struct atl_task *task, const uint8_t *spe
 static enum atl_code describe_undo(struct compute_ct_task *worker, const char **ret_journal,
                                    struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
-    const ProtobufCMessage *output = NULL;
-    request.vmid = worker->vmid;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base,
-                                       0, &worker->arena, &output, err);
+    const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
+    enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
     if (code != ATL_OK)
         return code;
-    const Atoll__Storage__V1__ListOfGuestReply *list = (const void *)output;
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
     const char *journal = "undo-copy";
@@ -172,53 +167,33 @@ static enum atl_code open_target(struct compute_ct_task *worker, uint32_t vmid,
 static enum atl_code write_both(struct compute_ct_task *worker, struct compute_ct_task *target,
                                 const char *journal, struct atl_error *err)
 {
-    struct compute_ct_task *const both[] = {worker, target};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
-    atl_txn_init(&txn);
-    txn.patient = journal == NULL;
-    for (size_t i = 0; i < ATL_COUNT(both); i++) {
-        ATL_BUF_AT_EXIT struct atl_buf text = {0};
-        const char *lock = compute_ct_doc_lock(&both[i]->doc);
-        bool is_ours = i == 0 || lock == NULL ||
-                       (compute_guest_lock_is(lock, "disk") && both[i]->doc.now->journal == NULL);
-        if (is_ours) /* a user may have unlocked the target, and another operation locked it */
-            compute_ct_doc_set_lock(&both[i]->doc, journal != NULL ? "disk" : NULL);
-        if (i == 0 && journal != NULL)
-            worker->doc.now->journal = atl_arena_strdup(&worker->arena, journal);
-        compute_ct_doc_write(&both[i]->doc, &text);
-        atl_txn_compare(&txn, both[i]->guest.file.path, both[i]->guest.file.revision);
-        atl_txn_put(&txn, both[i]->guest.file.path, text.data, text.length);
-    }
-    struct atl_bus *bus = NULL;
-    struct atl_revision revision;
-    enum atl_code code = atl_task_bus(worker->task, &bus, err);
-    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &revision, err) : code;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_BUF_AT_EXIT struct atl_buf target_text = {0};
+    const char *lock = compute_ct_doc_lock(&target->doc);
+    /* A user may have unlocked the target, and another operation locked it. */
+    if (lock == NULL || (compute_guest_lock_is(lock, "disk") && target->doc.now->journal == NULL))
+        compute_ct_doc_set_lock(&target->doc, journal != NULL ? "disk" : NULL);
+    compute_ct_doc_set_lock(&worker->doc, journal != NULL ? "disk" : NULL);
+    if (journal != NULL)
+        worker->doc.now->journal = atl_arena_strdup(&worker->arena, journal);
+    compute_ct_doc_write(&worker->doc, &text);
+    compute_ct_doc_write(&target->doc, &target_text);
+    return compute_guest_write_both(&worker->guest, &text, &target->guest, &target_text, err);
 }
 
 /* With *volume NULL, only asks for the new id. */
 static enum atl_code rename_volume(struct compute_ct_task *worker, const char *slot, uint32_t target_vmid,
-                                   char **volume, struct atl_error *err)
+                                   const char **volume, struct atl_error *err)
 {
-    Atoll__Storage__V1__RenameRequest request = pb_storage_rename_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = compute_ct_slot_volume(&worker->doc, slot);
-    if (request.volid == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "the container has no %s", slot);
-    request.vmid = target_vmid;
-    request.to = *volume;
-    pb_storage_rename_request_set_dry_run(&request, *volume == NULL);
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Rename, .input = &request.base, .to_the_end = true};
-    enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-    if (code == ATL_OK)
-        *volume = ((const Atoll__Storage__V1__RenameReply *)output)->volid;
-    return code;
+    const char *old = compute_ct_slot_volume(&worker->doc, slot);
+    return old != NULL ? compute_guest_rename_volume(&worker->guest, old, target_vmid, volume, err)
+                       : atl_fail(err, ATL_E_STATE, NULL, "the container has no %s", slot);
 }
 
 enum atl_code compute_ct_step_give(struct compute_ct_task *worker, char *const *words, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task target = {.lock_fd = -1};
-    char *volume = words[3];
+    const char *volume = words[3];
     enum atl_code code = open_target(worker, (uint32_t)strtoul(words[1], NULL, 10), &target, err);
     if (code != ATL_OK)
         return code;
@@ -238,7 +213,7 @@ static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_
 {
     const Atoll__Lxc__V1__MoveVolumeRequest *move = worker->spec->move_volume;
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task target = {.lock_fd = -1};
-    char *volume = NULL;
+    const char *volume = NULL;
     enum atl_code code = open_target(worker, move->target_vmid, &target, err);
     if (code == ATL_OK)
         code = compute_ct_check_move(&worker->doc, &target.doc, move,

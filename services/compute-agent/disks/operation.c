@@ -48,26 +48,14 @@ enum atl_code compute_vm_check_live_support(struct compute_vm_task *worker, stru
 
 /* --- volumes --- */
 
-static enum atl_code call_storage(struct compute_vm_task *worker, const struct atl_rpc *rpc,
-                                  const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
-                                  struct atl_error *err)
-{
-    const struct atl_task_call call = {
-        .rpc = rpc, .input = input, .node = worker->guest.storage_node, .to_the_end = true};
-    return atl_task_call_at(worker->task, &call, &worker->arena, ret_output, err);
-}
-
 enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
                                       const Atoll__Storage__V1__AllocRequest *request, uint64_t needed_bytes,
                                       const char **ret_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest check = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
-    check.storage = request->storage;
-    enum atl_code code = call_storage(worker, &atl_rpc_storage_v1_Volumes_Check, &check.base, &output, err);
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    enum atl_code code = compute_guest_check_storage(&worker->guest, request->storage, NULL, &status, err);
     if (code != ATL_OK)
         return code;
-    const Atoll__Storage__V1__CheckReply *status = (const void *)output;
     if (status->has_avail_bytes && status->avail_bytes < needed_bytes)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64
@@ -80,24 +68,11 @@ enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
     return code;
 }
 
-static enum atl_code list_volumes(struct compute_vm_task *worker,
-                                  const Atoll__Storage__V1__ListOfGuestReply **ret_list,
-                                  struct atl_error *err)
-{
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
-    const ProtobufCMessage *output = NULL;
-    request.vmid = worker->guest.vmid;
-    enum atl_code code =
-        call_storage(worker, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, &output, err);
-    *ret_list = (const void *)output;
-    return code;
-}
-
 enum atl_code compute_vm_note_volumes(struct compute_vm_task *worker, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-    enum atl_code code = list_volumes(worker, &list, err);
+    enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
     if (code != ATL_OK)
         return code;
     atl_buf_char(&text, '\n');
@@ -151,7 +126,7 @@ enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const ch
         all = free_unless_named(worker, text, *volid) && all;
     if (new_ones && strstr(record, "\nend\n") != NULL) { /* without a complete record, every volume stays */
         const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-        enum atl_code code = list_volumes(worker, &list, err);
+        enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
         if (code != ATL_OK)
             return code;
         for (size_t i = 0; i < list->n_volume; i++) {

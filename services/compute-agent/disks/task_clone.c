@@ -145,20 +145,6 @@ static enum atl_code release_source(struct compute_vm_task *worker, struct atl_e
 
 /* --- the disks --- */
 
-static enum atl_code link_disk(struct clone_op *op, char *base, const char **ret_volid, struct atl_error *err)
-{
-    Atoll__Storage__V1__LinkRequest request = pb_storage_link_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = base;
-    request.vmid = op->request->newid;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Link, .input = &request.base, .to_the_end = true};
-    enum atl_code code = atl_task_call_at(op->worker->task, &call, &op->worker->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
-    return code;
-}
-
 static char *target_storage(const struct clone_op *op, const struct compute_disk *disk)
 {
     char *given = op->worker->spec->storage;
@@ -178,7 +164,7 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
             return code;
         /* A job may replace or delete its replica at any time, so no clone may depend on one. */
         if (info->linkable && (info->shared || worker->guest.storage_node == NULL))
-            return link_disk(op, *disk->file, ret_volid, err);
+            return compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, err);
         /* Clients that set the option `template` expect full=0 to work, and accept no warnings. */
         if (op->request->has_full && !info->linkable)
             atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
@@ -242,22 +228,19 @@ static enum atl_code end_mirrors(struct compute_vm_task *worker, const struct co
 
 static enum atl_code check_shared(struct clone_op *op, const struct compute_disk *disk, struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
+    const Atoll__Storage__V1__CheckReply *status = NULL;
     if (op->request->target == NULL || strchr(disk->volid, ':') == NULL)
         return ATL_OK;
-    request.storage = disk->role == COMPUTE_DISK_MEDIUM
-                          ? atl_arena_strndup(&op->worker->arena, disk->volid, strcspn(disk->volid, ":"))
-                          : target_storage(op, disk);
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Check, .input = &request.base, .node = op->request->target};
-    enum atl_code code = atl_task_call_at(op->worker->task, &call, &op->worker->arena, &output, err);
-    const Atoll__Storage__V1__CheckReply *status = (const void *)output;
+    const char *storage = disk->role == COMPUTE_DISK_MEDIUM
+                              ? atl_arena_strndup(&op->worker->arena, disk->volid, strcspn(disk->volid, ":"))
+                              : target_storage(op, disk);
+    enum atl_code code =
+        compute_guest_check_storage(&op->worker->guest, storage, op->request->target, &status, err);
     if (code != ATL_OK || (status->shared && status->reason == NULL))
         return code;
     return atl_fail(err, ATL_E_STATE, "target",
                     "can't clone to node '%s': %s: storage '%s' is not shared with it", op->request->target,
-                    disk->name, request.storage);
+                    disk->name, storage);
 }
 
 /* The target node can copy the disks of a template from its replica, onto any of its storages. */
@@ -321,19 +304,6 @@ static struct compute_vm_task as_clone(const struct compute_vm_task *worker)
     return clone;
 }
 
-static enum atl_code commit_clone(struct clone_op *op, struct compute_guest_task *clone,
-                                  struct atl_error *err)
-{
-    const struct compute_vm_task *worker = op->worker;
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct compute_handover handover = {.task = worker->task, .arena = clone->arena};
-    compute_file_write(&op->file, &text);
-    if (op->request->target == NULL)
-        return compute_guest_write_file(clone, &text, err);
-    compute_handover_init(&handover, &compute_vm_kind, worker->spec->node, op->request->target, clone->vmid);
-    return compute_handover_commit(&handover, clone->file.revision, &text, err);
-}
-
 /* *ret_reserved: the file is still the reservation of this clone. */
 static enum atl_code read_reservation(struct compute_vm_task *clone, bool *ret_reserved,
                                       struct atl_error *err)
@@ -392,7 +362,11 @@ static enum atl_code build_clone(struct clone_op *op, struct compute_vm_task *cl
     if (code == ATL_OK)
         code = release_source(op->worker, err);
     compute_crash_at_step(op->worker->task, "vm-clone-copied");
-    return code == ATL_OK ? commit_clone(op, &clone->guest, err) : code;
+    if (code != ATL_OK)
+        return code;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    compute_file_write(&op->file, &text);
+    return compute_handover_clone(&clone->guest, op->request->target, &text, err);
 }
 
 enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, size_t size,

@@ -7,7 +7,6 @@
 #include "disks/journal.h"
 #include "guest/crash.h"
 #include "pure/volid.h"
-#include "tree/txn.h"
 
 static struct compute_disk *find_disk(struct compute_vm_task *worker)
 {
@@ -181,23 +180,6 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
     return ATL_OK;
 }
 
-static enum atl_code rename_volume(struct compute_vm_task *worker, const char *from, const char *to,
-                                   uint32_t vmid, const char **ret_volid, struct atl_error *err)
-{
-    Atoll__Storage__V1__RenameRequest request = pb_storage_rename_request();
-    const ProtobufCMessage *output = NULL;
-    pb_storage_rename_request_copy_volid(&request, &worker->arena, from);
-    pb_storage_rename_request_copy_to(&request, &worker->arena, to);
-    pb_storage_rename_request_set_dry_run(&request, to == NULL);
-    request.vmid = vmid;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Rename, .input = &request.base, .to_the_end = true};
-    enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_volid = ((const Atoll__Storage__V1__RenameReply *)output)->volid;
-    return code;
-}
-
 static enum atl_code check_handover(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct compute_disk *disk = find_disk(worker);
@@ -215,17 +197,9 @@ static enum atl_code commit_handover(struct compute_vm_task *worker, const struc
                                      const struct atl_buf *target_text, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
-    struct atl_revision revision;
     compute_config_drop_disk(worker->file.main->config, worker->spec->disk, &worker->arena);
     compute_file_write(&worker->file, &text);
-    atl_txn_init(&txn);
-    txn.patient = true;
-    atl_txn_compare(&txn, worker->guest.file.path, worker->guest.file.revision);
-    atl_txn_compare(&txn, target->file.path, target->file.revision);
-    atl_txn_put(&txn, worker->guest.file.path, text.data, text.length);
-    atl_txn_put(&txn, target->file.path, target_text->data, target_text->length);
-    return atl_txn_send_wait(worker->bus, &txn, 0, &revision, err);
+    return compute_guest_write_both(&worker->guest, &text, target, target_text, err);
 }
 
 static enum atl_code hand_over(struct compute_vm_task *worker, struct atl_error *err)
@@ -237,13 +211,13 @@ static enum atl_code hand_over(struct compute_vm_task *worker, struct atl_error 
     target.vmid = worker->spec->operation->newid;
     enum atl_code code = compute_guest_acquire_lock(&target, false, err);
     if (code == ATL_OK)
-        code = rename_volume(worker, old, NULL, target.vmid, &volid, err);
+        code = compute_guest_rename_volume(&worker->guest, old, target.vmid, &volid, err);
     if (code == ATL_OK)
         code = add_to_target(worker, &target, volid, &text, err);
     if (code == ATL_OK)
         code = compute_vm_journal_note(worker, "renamed", volid, err);
     if (code == ATL_OK)
-        code = rename_volume(worker, old, volid, target.vmid, &volid, err);
+        code = compute_guest_rename_volume(&worker->guest, old, target.vmid, &volid, err);
     compute_crash_at_step(worker->task, "vm-handover-renamed");
     if (code == ATL_OK)
         code = commit_handover(worker, &target, &text, err);
@@ -262,8 +236,9 @@ static enum atl_code settle_handover(struct compute_vm_task *worker, struct atl_
     if (code == ATL_OK)
         code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, disk->volid, &info,
                                          err);
+    const char *old = disk->volid;
     return code == ATL_E_ABSENT
-               ? rename_volume(worker, renamed, disk->volid, worker->spec->vmid, &renamed, err)
+               ? compute_guest_rename_volume(&worker->guest, renamed, worker->spec->vmid, &old, err)
                : code;
 }
 

@@ -37,6 +37,16 @@ enum atl_code compute_handover_commit(const struct compute_handover *handover, s
     return send_txn(handover, &txn, err);
 }
 
+enum atl_code compute_handover_clone(struct compute_guest_task *clone, const char *target,
+                                     const struct atl_buf *text, struct atl_error *err)
+{
+    struct compute_handover handover = {.task = clone->task, .arena = clone->arena};
+    if (target == NULL)
+        return compute_guest_write_file(clone, text, err);
+    compute_handover_init(&handover, clone->kind, clone->node, target, clone->vmid);
+    return compute_handover_commit(&handover, clone->file.revision, text, err);
+}
+
 /* Bypasses all caches. */
 static enum atl_code read_linearizable(const struct compute_handover *handover, const char *path,
                                        bool *ret_found, struct atl_file *ret_file, struct atl_error *err)

@@ -7,10 +7,7 @@
 #ifndef COMPUTE_GUEST_HANDOVER_H
 #define COMPUTE_GUEST_HANDOVER_H
 
-#include "core/guest/guest.h"
-#include "pure/buf.h"
-#include "task/task.h"
-#include "tree/cache.h"
+#include "guest/task.h"
 
 struct compute_handover {
     struct atl_task *task;
@@ -41,6 +38,10 @@ ATL_MUST_CHECK enum atl_code compute_handover_read(const struct compute_handover
 ATL_MUST_CHECK enum atl_code compute_handover_commit(const struct compute_handover *handover,
                                                      struct atl_revision revision, const struct atl_buf *text,
                                                      struct atl_error *err);
+
+/* Writes the file of a new clone, and hands it to the node `target` unless that is NULL. Errors: as above. */
+ATL_MUST_CHECK enum atl_code compute_handover_clone(struct compute_guest_task *clone, const char *target,
+                                                    const struct atl_buf *text, struct atl_error *err);
 
 /*
  * Returns the final owner and prevents any pending handover. Retries until the tree answers, which can take

@@ -66,6 +66,23 @@ enum atl_code compute_guest_delete_file(struct compute_guest_task *guest, struct
     return change_file(guest, NULL, NULL, err);
 }
 
+enum atl_code compute_guest_write_both(const struct compute_guest_task *guest, const struct atl_buf *text,
+                                       const struct compute_guest_task *other,
+                                       const struct atl_buf *other_text, struct atl_error *err)
+{
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    struct atl_bus *bus = NULL;
+    struct atl_revision revision;
+    atl_txn_init(&txn);
+    txn.patient = guest->waits_for_quorum;
+    atl_txn_compare(&txn, guest->file.path, guest->file.revision);
+    atl_txn_compare(&txn, other->file.path, other->file.revision);
+    atl_txn_put(&txn, guest->file.path, text->data, text->length);
+    atl_txn_put(&txn, other->file.path, other_text->data, other_text->length);
+    const enum atl_code code = atl_task_bus(guest->task, &bus, err);
+    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &revision, err) : code;
+}
+
 enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, struct atl_error *err)
 {
     Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();

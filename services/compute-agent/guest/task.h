@@ -35,6 +35,12 @@ ATL_MUST_CHECK enum atl_code compute_guest_write_file(struct compute_guest_task 
                                                       const struct atl_buf *text, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_guest_delete_file(struct compute_guest_task *guest,
                                                        struct atl_error *err);
+/* Writes the files of two guests in one transaction. Read them again before the next write. */
+ATL_MUST_CHECK enum atl_code compute_guest_write_both(const struct compute_guest_task *guest,
+                                                      const struct atl_buf *text,
+                                                      const struct compute_guest_task *other,
+                                                      const struct atl_buf *other_text,
+                                                      struct atl_error *err);
 /*
  * Deletes the file of a guest that was complete. If something with its id remains, the same transaction
  * retires the id (pure/retired.h). purges_jobs: the caller removes the id from the backup jobs.

@@ -140,6 +140,83 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
     return code;
 }
 
+enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, const char *storage,
+                                          const char *node, const Atoll__Storage__V1__CheckReply **ret_status,
+                                          struct atl_error *err)
+{
+    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_check_request_set_storage(&request, storage);
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Check,
+                                       .input = &request.base,
+                                       .node = node != NULL ? node : guest->storage_node,
+                                       .to_the_end = node == NULL};
+    const enum atl_code code = atl_task_call_at(guest->task, &call, guest->arena, &output, err);
+    if (code == ATL_OK)
+        *ret_status = (const void *)output;
+    return code;
+}
+
+enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
+                                         const Atoll__Storage__V1__ListOfGuestReply **ret_list,
+                                         struct atl_error *err)
+{
+    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    const ProtobufCMessage *output = NULL;
+    request.vmid = guest->vmid;
+    const enum atl_code code =
+        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, &output, err);
+    if (code == ATL_OK)
+        *ret_list = (const void *)output;
+    return code;
+}
+
+enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const char *base, uint32_t vmid,
+                                        const char **ret_volid, struct atl_error *err)
+{
+    Atoll__Storage__V1__LinkRequest request = pb_storage_link_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_link_request_set_volid(&request, base);
+    request.vmid = vmid;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_Link, .input = &request.base, .to_the_end = true};
+    const enum atl_code code = atl_task_call_at(guest->task, &call, guest->arena, &output, err);
+    if (code == ATL_OK)
+        *ret_volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
+    return code;
+}
+
+enum atl_code compute_guest_rename_volume(struct compute_guest_task *guest, const char *volid, uint32_t vmid,
+                                          const char **new_volid, struct atl_error *err)
+{
+    Atoll__Storage__V1__RenameRequest request = pb_storage_rename_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_rename_request_set_volid(&request, volid);
+    pb_storage_rename_request_set_to(&request, *new_volid);
+    pb_storage_rename_request_set_dry_run(&request, *new_volid == NULL);
+    request.vmid = vmid;
+    const enum atl_code code =
+        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Rename, &request.base, &output, err);
+    if (code == ATL_OK)
+        *new_volid = ((const Atoll__Storage__V1__RenameReply *)output)->volid;
+    return code;
+}
+
+enum atl_code compute_guest_resize_volume(struct compute_guest_task *guest, const char *volid, bool is_open,
+                                          uint64_t *size_bytes, struct atl_error *err)
+{
+    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_resize_request_set_volid(&request, volid);
+    pb_storage_resize_request_set_is_open(&request, is_open);
+    request.size_bytes = *size_bytes;
+    const enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base,
+                                             0, guest->arena, &output, err);
+    if (code == ATL_OK)
+        *size_bytes = ((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes;
+    return code;
+}
+
 enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, const char *volid,
                                            const char *snapshot,
                                            const Atoll__Storage__V1__VolumeInfo **ret_info,

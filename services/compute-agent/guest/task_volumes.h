@@ -41,6 +41,28 @@ ATL_MUST_CHECK enum atl_code compute_guest_call_volume(struct compute_guest_task
                                                        const Atoll__Storage__V1__VolumeInfo **ret_info,
                                                        struct atl_error *err);
 
+/* Asks a node about a storage. node: NULL for the guest's storage_node. */
+ATL_MUST_CHECK enum atl_code compute_guest_check_storage(struct compute_guest_task *guest,
+                                                         const char *storage, const char *node,
+                                                         const Atoll__Storage__V1__CheckReply **ret_status,
+                                                         struct atl_error *err);
+/* Lists the volumes with the guest's id. */
+ATL_MUST_CHECK enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
+                                                        const Atoll__Storage__V1__ListOfGuestReply **ret_list,
+                                                        struct atl_error *err);
+/* Creates a linked clone of a base volume for the guest `vmid`, on this node. */
+ATL_MUST_CHECK enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const char *base,
+                                                       uint32_t vmid, const char **ret_volid,
+                                                       struct atl_error *err);
+/* Gives a volume to the guest `vmid`, as *new_volid. If that is NULL, it only finds a free id. */
+ATL_MUST_CHECK enum atl_code compute_guest_rename_volume(struct compute_guest_task *guest, const char *volid,
+                                                         uint32_t vmid, const char **new_volid,
+                                                         struct atl_error *err);
+/* The storage may round *size_bytes up. is_open: QEMU has the volume open. */
+ATL_MUST_CHECK enum atl_code compute_guest_resize_volume(struct compute_guest_task *guest, const char *volid,
+                                                         bool is_open, uint64_t *size_bytes,
+                                                         struct atl_error *err);
+
 /* A copy job of the local storage-agent, and its part of the task's progress. */
 struct compute_volume_copy {
     const char *job;

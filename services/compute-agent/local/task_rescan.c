@@ -1,6 +1,6 @@
 /* The tasks of `qm rescan` and `pct rescan`. They lock one guest at a time. */
-#include "atoll/storage/v1/volume.msg.h"
 #include "core/local/rescan.h"
+#include "guest/task_volumes.h"
 #include "local/task.h"
 #include "vm/task.h"
 
@@ -17,16 +17,12 @@ typedef enum atl_code rescan_fn(struct rescan_op *op, struct atl_error *err);
 static enum atl_code list_volumes(struct compute_guest_task *guest, const char *lock,
                                   struct compute_rescan *ret_rescan, struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
-    const ProtobufCMessage *output = NULL;
-    request.vmid = guest->vmid;
+    const Atoll__Storage__V1__ListOfGuestReply *reply = NULL;
     enum atl_code code = compute_guest_check_unlocked(guest->kind, lock, err);
     if (code == ATL_OK)
-        code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, 0,
-                             guest->arena, &output, err);
+        code = compute_guest_list_volumes(guest, &reply, err);
     if (code != ATL_OK)
         return code;
-    const Atoll__Storage__V1__ListOfGuestReply *reply = (const void *)output;
     for (size_t i = 0; i < reply->n_unread_storage; i++)
         atl_task_warn(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
     *ret_rescan = (struct compute_rescan){.vmid = guest->vmid,

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/migrate.atl.h"
-#include "atoll/storage/v1/volume.msg.h"
 #include "guest/handover.h"
+#include "guest/task_volumes.h"
 
 enum { HEADER_SIZE = 4, MESSAGE_MAX = 4 << 20 };
 
@@ -119,15 +119,10 @@ enum atl_code compute_move_unlock(struct compute_vm_task *worker, struct atl_err
 enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const char ***ret_volumes,
                                        struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
-    const ProtobufCMessage *output = NULL;
-    request.vmid = worker->spec->vmid;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_ListOfGuest, .input = &request.base, .to_the_end = true};
-    enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
+    const Atoll__Storage__V1__ListOfGuestReply *reply = NULL;
+    enum atl_code code = compute_guest_list_volumes(&worker->guest, &reply, err);
     if (code != ATL_OK)
         return code;
-    const Atoll__Storage__V1__ListOfGuestReply *reply = (const Atoll__Storage__V1__ListOfGuestReply *)output;
     const char **volumes = atl_arena_array(&worker->arena, const char *, reply->n_volume + 1);
     size_t count = 0;
     for (size_t i = 0; i < reply->n_volume; i++)

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "atoll/storage/v1/volume.msg.h"
+#include "guest/task_volumes.h"
 #include "move/crash.h"
 #include "move/task_vm_source.h"
 #include "task/wait.h"
@@ -46,12 +46,9 @@ uint64_t compute_move_source_limit(const struct compute_move_source *source)
 static enum atl_code limit_by_storage(struct compute_vm_task *worker, const char *storage,
                                       uint64_t *limit_bytes_s, struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
-    request.storage = atl_arena_strdup(&worker->arena, storage);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,
-                                       &worker->arena, &output, err);
-    uint64_t own = code == ATL_OK ? ((const Atoll__Storage__V1__CheckReply *)output)->migration_bytes_s : 0;
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    enum atl_code code = compute_guest_check_storage(&worker->guest, storage, NULL, &status, err);
+    uint64_t own = code == ATL_OK ? status->migration_bytes_s : 0;
     if (own != 0 && (*limit_bytes_s == 0 || own < *limit_bytes_s))
         *limit_bytes_s = own;
     return code;

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "vm/bitmaps.h"
 #include "vm/task.h"
 
@@ -35,22 +35,6 @@ static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t
     return ATL_OK;
 }
 
-/* The storage may round *size_bytes up. */
-static enum atl_code grow_on_storage(struct compute_vm_task *worker, char *volid, bool is_open,
-                                     uint64_t *size_bytes, struct atl_error *err)
-{
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
-    const ProtobufCMessage *output = NULL;
-    request.volid = volid;
-    request.size_bytes = *size_bytes;
-    pb_storage_resize_request_set_is_open(&request, is_open);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code == ATL_OK)
-        *size_bytes = ((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes;
-    return code;
-}
-
 static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid,
                                  const Atoll__Storage__V1__VolumeInfo *info, uint64_t *size_bytes,
                                  struct atl_error *err)
@@ -62,7 +46,7 @@ static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid,
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     const bool is_open = state != COMPUTE_STOPPED && compute_drive_name(worker->spec->disk, &bus, &index);
     if (code == ATL_OK && (info->grows_outside || !is_open))
-        code = grow_on_storage(worker, volid, is_open, size_bytes, err);
+        code = compute_guest_resize_volume(&worker->guest, volid, is_open, size_bytes, err);
     if (code != ATL_OK || !is_open)
         return code;
     compute_disk_target(worker->file.main->config, bus, index, target);
