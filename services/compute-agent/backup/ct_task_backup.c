@@ -164,9 +164,8 @@ static enum atl_code run_hook(const struct backup_op *op, const char *phase, str
 /* A container may shut itself down at any time; its files then stand still too. */
 static enum atl_code set_frozen(struct compute_ct_task *worker, bool frozen, struct atl_error *err)
 {
-    enum atl_code code = worker->driver->freeze(&worker->host, worker->vmid, frozen, err);
-    if (code == ATL_OK && frozen)
-        code = worker->driver->frozen_wait(&worker->host, worker->vmid, err);
+    const enum atl_code code = frozen ? compute_ct_freeze_wait(worker, err)
+                                      : worker->driver->freeze(&worker->host, worker->vmid, false, err);
     return code == ATL_OK || compute_ct_task_is_running(worker, worker->vmid) ? code : ATL_OK;
 }
 

@@ -57,6 +57,9 @@ ATL_MUST_CHECK enum atl_code compute_ct_quiesce_images(struct compute_ct_task *w
                                                        compute_ct_slot_filter_fn *includes, void *user,
                                                        enum compute_ct_quiesce step, struct atl_error *err);
 
+/* Freezes the container's processes, and waits until they stand still. */
+ATL_MUST_CHECK enum atl_code compute_ct_freeze_wait(struct compute_ct_task *worker, struct atl_error *err);
+
 /* Converts a `bwlimit` parameter to KiB/s; 0 means no limit. */
 uint64_t compute_ct_bandwidth_limit(double bwlimit);
 

@@ -60,12 +60,12 @@ enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker, compute_
     return code;
 }
 
-static enum atl_code freeze_container(struct compute_ct_task *worker, struct atl_error *err)
+enum atl_code compute_ct_freeze_wait(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = worker->driver->freeze(&worker->host, worker->vmid, true, err);
-    if (code == ATL_OK && worker->driver->frozen_wait != NULL)
-        code = worker->driver->frozen_wait(&worker->host, worker->vmid, err);
-    return code == ATL_OK ? compute_ct_quiesce_images(worker, NULL, NULL, COMPUTE_CT_HOLD, err) : code;
+    const enum atl_code code = worker->driver->freeze(&worker->host, worker->vmid, true, err);
+    if (code != ATL_OK || worker->driver->frozen_wait == NULL)
+        return code;
+    return worker->driver->frozen_wait(&worker->host, worker->vmid, err);
 }
 
 /* thaw: false if the user had frozen the container before. */
@@ -91,7 +91,9 @@ static enum atl_code snapshot_running(struct compute_ct_task *worker, const char
         return code;
     compute_crash_at_step(worker->task, "ct-snapshot-drafted");
     const atl_ns frozen_at = atl_clock_monotonic();
-    code = freeze_container(worker, err);
+    code = compute_ct_freeze_wait(worker, err);
+    if (code == ATL_OK)
+        code = compute_ct_quiesce_images(worker, NULL, NULL, COMPUTE_CT_HOLD, err);
     compute_crash_at_step(worker->task, "ct-snapshot-frozen");
     if (code == ATL_OK)
         code = for_each_volume(worker, name, COMPUTE_VOLUME_SNAPSHOT, err);

@@ -168,17 +168,6 @@ static bool needs_freeze(struct compute_replica_sync *sync)
     return compute_replica_needs_pause(sync) && !compute_ct_is_frozen(&sync->ct->host, sync->ct->vmid);
 }
 
-static enum atl_code hold_writes(struct compute_replica_sync *sync, enum compute_replica_phase phase,
-                                 struct atl_error *err)
-{
-    struct compute_ct_task *ct = sync->ct;
-    enum atl_code code =
-        phase == COMPUTE_REPLICA_FROZEN ? ct->driver->freeze(&ct->host, ct->vmid, true, err) : ATL_OK;
-    if (code == ATL_OK && phase == COMPUTE_REPLICA_FROZEN && ct->driver->frozen_wait != NULL)
-        code = ct->driver->frozen_wait(&ct->host, ct->vmid, err);
-    return code == ATL_OK ? compute_ct_quiesce_images(ct, is_replicated, sync, COMPUTE_CT_HOLD, err) : code;
-}
-
 static enum atl_code release_writes(struct compute_replica_sync *sync, int lock, struct atl_error *err)
 {
     struct compute_ct_task *ct = sync->ct;
@@ -201,7 +190,10 @@ static enum atl_code fix_frozen(struct capture *capture, struct atl_error *err)
         code = compute_replica_write_phase(capture->lock, phase, err);
     if (code != ATL_OK)
         return code;
-    code = hold_writes(sync, phase, err);
+    if (phase == COMPUTE_REPLICA_FROZEN)
+        code = compute_ct_freeze_wait(sync->ct, err);
+    if (code == ATL_OK)
+        code = compute_ct_quiesce_images(sync->ct, is_replicated, sync, COMPUTE_CT_HOLD, err);
     compute_crash_at_step(sync->guest->task, "replica-frozen");
     if (code == ATL_OK)
         code = fix_volumes(capture, err);
