@@ -124,7 +124,6 @@ ATL_MUST_CHECK enum atl_code compute_ct_check_volumes_idle(const struct compute_
                                                            uint32_t vmid, struct atl_error *err);
 void compute_ct_rpc_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_create_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_snapshot_index(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_get_snapshot_config(struct atl_request *request, const ProtobufCMessage *input,
                                         void *user);
 void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user);

@@ -6,10 +6,8 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/lxc/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
-#include "atoll/task/v1/common.msg.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
-#include "tree/txn.h"
 
 void compute_ct_rpc_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
@@ -25,13 +23,6 @@ void compute_ct_rpc_list_snapshots(struct atl_request *request, const ProtobufCM
     atl_request_reply(request, &compute_snapshots_list(&file, running, doc.digest)->base);
 }
 
-void compute_ct_rpc_snapshot_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    (void)input;
-    (void)user;
-    atl_request_reply(request, &compute_snapshots_index(atl_request_arena(request))->base);
-}
-
 void compute_ct_rpc_get_snapshot_config(struct atl_request *request, const ProtobufCMessage *input,
                                         void *user)
 {
@@ -41,15 +32,6 @@ void compute_ct_rpc_get_snapshot_config(struct atl_request *request, const Proto
     config.vmid = in->vmid;
     config.snapshot = in->snapname;
     compute_ct_rpc_get_config(request, &config.base, user); /* answers before it returns */
-}
-
-static void on_description_written(const struct atl_txn_result *result, void *user)
-{
-    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    if (result->code == ATL_OK)
-        atl_request_reply(user, &reply.base);
-    else
-        atl_request_fail(user, &result->error, NULL);
 }
 
 void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -68,12 +50,8 @@ void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufC
             in->description[0] != '\0' ? in->description : NULL;
     const struct atl_file *file = compute_guest_file(module->compute, &compute_ct_kind, in->vmid);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
     compute_ct_doc_write(&doc, &text);
-    atl_txn_init(&txn);
-    atl_txn_compare(&txn, file->path, file->revision);
-    atl_txn_put(&txn, file->path, text.data, text.length);
-    atl_txn_send(module->compute->bus, &txn, atl_request_remaining(request), on_description_written, request);
+    compute_guest_write_and_reply(module->compute, request, file, &text);
 }
 
 void compute_ct_rpc_create_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -49,34 +49,29 @@ struct compute_ct_wait {
     char upid[ATL_UPID_MAX];
 };
 
-/* The method has no task id in its answer, so the request waits for the task. */
-static void run_template_task(struct compute_ct_module *module, struct atl_request *request, uint32_t vmid)
+/* The methods have no task id in their answer, so the request waits for the task. */
+static enum atl_code start_and_wait(struct compute_ct_module *module, const struct compute_ct_wait *wait,
+                                    const char *type, uint32_t vmid, struct atl_error *err)
 {
-    struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
-    ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
-    *wait = (struct compute_ct_wait){.next = module->waits, .request = request};
-    if (compute_task_begin(module->compute, request, "vztemplate", atl_arena_format(arena, "%" PRIu32, vmid),
-                           &compute_ct_task_spec_new(module, vmid, arena)->base, wait->upid,
-                           &error) == ATL_OK)
-        module->waits = ATL_STEAL(wait);
-    else
-        atl_request_fail(request, &error, NULL);
+    struct atl_arena *arena = atl_request_arena(wait->request);
+    ATL_FREE_AT_EXIT struct compute_ct_wait *kept = atl_new0(struct compute_ct_wait);
+    *kept = *wait;
+    kept->next = module->waits;
+    const enum atl_code code =
+        compute_task_begin(module->compute, wait->request, type, atl_arena_format(arena, "%" PRIu32, vmid),
+                           &compute_ct_task_spec_new(module, vmid, arena)->base, kept->upid, err);
+    if (code == ATL_OK)
+        module->waits = ATL_STEAL(kept);
+    return code;
 }
 
 void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_request *request,
                                   uint32_t vmid)
 {
-    struct atl_arena *arena = atl_request_arena(request);
     struct atl_error error = {0};
-    ATL_FREE_AT_EXIT struct compute_ct_wait *wait = atl_new0(struct compute_ct_wait);
-    *wait = (struct compute_ct_wait){.next = module->waits, .request = request, .only_warns = true};
-    if (compute_task_begin(module->compute, request, "vzhotplug", atl_arena_format(arena, "%" PRIu32, vmid),
-                           &compute_ct_task_spec_new(module, vmid, arena)->base, wait->upid,
-                           &error) == ATL_OK) {
-        module->waits = ATL_STEAL(wait);
+    const struct compute_ct_wait wait = {.request = request, .only_warns = true};
+    if (start_and_wait(module, &wait, "vzhotplug", vmid, &error) == ATL_OK)
         return;
-    }
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
     atl_request_warn(request, "the change stays pending: %s", error.text);
     atl_request_reply(request, &reply.base);
@@ -91,10 +86,10 @@ static void rpc_template(struct atl_request *request, const ProtobufCMessage *in
     struct compute_ct_doc doc;
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (compute_ct_load_doc(module, in->vmid, arena, &doc, &error) != ATL_OK ||
-        compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK)
+        compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK ||
+        start_and_wait(module, &(struct compute_ct_wait){.request = request}, "vztemplate", in->vmid,
+                       &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
-    else
-        run_template_task(module, request, in->vmid);
 }
 
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)
@@ -224,7 +219,7 @@ void compute_ct_volumes_serve(struct compute_ct_module *module)
     static const struct atl_handler handlers[] = {
         {"ListSnapshots", compute_ct_rpc_list_snapshots},
         {"CreateSnapshot", compute_ct_rpc_create_snapshot},
-        {"SnapshotIndex", compute_ct_rpc_snapshot_index},
+        {"SnapshotIndex", compute_guest_rpc_snapshot_index},
         {"GetSnapshotConfig", compute_ct_rpc_get_snapshot_config},
         {"UpdateSnapshot", compute_ct_rpc_update_snapshot},
         {"DeleteSnapshot", compute_ct_rpc_delete_snapshot},

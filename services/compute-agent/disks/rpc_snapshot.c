@@ -3,10 +3,9 @@
 
 #include "atoll/qemu/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
-#include "atoll/task/v1/common.msg.h"
 #include "disks/rpc.h"
+#include "guest/index.h"
 #include "pure/volid.h"
-#include "tree/txn.h"
 
 static void rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
@@ -23,13 +22,6 @@ static void rpc_list(struct atl_request *request, const ProtobufCMessage *input,
     atl_digest(text->bytes, text->size, digest);
     bool running = compute_vm_state(user, in->vmid) != COMPUTE_STOPPED;
     atl_request_reply(request, &compute_snapshots_list(&snapshots, running, digest)->base);
-}
-
-static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    (void)input;
-    (void)user;
-    atl_request_reply(request, &compute_snapshots_index(atl_request_arena(request))->base);
 }
 
 static Atoll__Qemu__V1__File *load_settings(struct compute_vm_module *qemu, struct atl_request *request,
@@ -59,15 +51,6 @@ static void rpc_get_config(struct atl_request *request, const ProtobufCMessage *
     atl_request_reply(request, &reply.base);
 }
 
-static void on_updated(const struct atl_txn_result *result, void *user)
-{
-    const Atoll__Task__V1__Nothing nothing = pb_task_nothing();
-    if (result->code == ATL_OK)
-        atl_request_reply(user, &nothing.base);
-    else
-        atl_request_fail(user, &result->error, NULL);
-}
-
 static void rpc_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const struct compute_vm_module *qemu = user;
@@ -86,12 +69,8 @@ static void rpc_update(struct atl_request *request, const ProtobufCMessage *inpu
     if (in->description != NULL)
         settings->config->description = in->description[0] != '\0' ? in->description : NULL;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
     compute_file_write(&file, &out);
-    atl_txn_init(&txn);
-    atl_txn_compare(&txn, text->path, text->revision);
-    atl_txn_put(&txn, text->path, out.data, out.length);
-    atl_txn_send(qemu->compute->bus, &txn, 10 * ATL_SECOND, on_updated, request);
+    compute_guest_write_and_reply(qemu->compute, request, text, &out);
 }
 
 /* --- tasks --- */
@@ -231,7 +210,7 @@ void compute_vm_snapshots_serve(struct compute_vm_module *qemu)
     static const struct atl_handler handlers[] = {
         {"ListSnapshots", rpc_list},
         {"Snapshot", rpc_snapshot},
-        {"SnapshotIndex", rpc_index},
+        {"SnapshotIndex", compute_guest_rpc_snapshot_index},
         {"DeleteSnapshot", rpc_delete},
         {"GetSnapshotConfig", rpc_get_config},
         {"UpdateSnapshot", rpc_update},

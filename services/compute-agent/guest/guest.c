@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "atoll/task/v1/common.msg.h"
 #include "io/log.h"
+#include "tree/txn.h"
 
 const struct atl_file *compute_guest_require_file(const struct compute_agent *compute,
                                                   const struct compute_guest_kind *kind, uint32_t vmid,
@@ -74,4 +76,23 @@ void compute_guest_release_volume(const struct compute_agent *compute, const cha
     pb_storage_path_request_copy_volid(&request, &arena, volid);
     (void)atl_bus_call(compute->bus, &atl_rpc_storage_v1_Volumes_Release, &request.base,
                        &(const struct atl_call_options){0}, on_released, NULL);
+}
+
+static void on_written(const struct atl_txn_result *result, void *user)
+{
+    const Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    if (result->code == ATL_OK)
+        atl_request_reply(user, &nothing.base);
+    else
+        atl_request_fail(user, &result->error, NULL);
+}
+
+void compute_guest_write_and_reply(const struct compute_agent *compute, struct atl_request *request,
+                                   const struct atl_file *file, const struct atl_buf *text)
+{
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_txn_compare(&txn, file->path, file->revision);
+    atl_txn_put(&txn, file->path, text->data, text->length);
+    atl_txn_send(compute->bus, &txn, atl_request_remaining(request), on_written, request);
 }

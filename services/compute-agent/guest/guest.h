@@ -13,6 +13,10 @@ const struct atl_file *compute_guest_require_file(const struct compute_agent *co
                                                   const struct compute_guest_kind *kind, uint32_t vmid,
                                                   struct atl_error *err);
 
+/* Replaces the file unless it has changed, and answers the request with Nothing or the error. */
+void compute_guest_write_and_reply(const struct compute_agent *compute, struct atl_request *request,
+                                   const struct atl_file *file, const struct atl_buf *text);
+
 /* Returns this agent's unfinished tasks of the guest except consoles, newest first, in the arena. */
 const struct atl_task_info *compute_guest_active_tasks(const struct compute_agent *compute, uint32_t vmid,
                                                        struct atl_arena *arena, size_t *ret_count);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/guest/v1/index.msg.h"
+#include "core/guest/snapshots.h"
 
 static void add_subpath(Atoll__Guest__V1__SubdirReply *reply, const char *rest, struct atl_arena *arena)
 {
@@ -30,4 +31,11 @@ void compute_guest_rpc_index(struct atl_request *request, const ProtobufCMessage
         }
     }
     atl_request_reply(request, &reply.base);
+}
+
+void compute_guest_rpc_snapshot_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input;
+    (void)user;
+    atl_request_reply(request, &compute_snapshots_index(atl_request_arena(request))->base);
 }

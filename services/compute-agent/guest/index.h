@@ -6,5 +6,7 @@
 
 /* Answers atoll.guest.v1.SubdirReply with the paths that the contract has directly below the method's own. */
 void compute_guest_rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user);
+/* Answers atoll.guest.v1.SnapshotIndexReply. */
+atl_handler_fn compute_guest_rpc_snapshot_index;
 
 #endif
