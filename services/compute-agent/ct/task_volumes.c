@@ -8,6 +8,7 @@
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
 #include "ct/journal.h"
+#include "guest/cleanup.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 
@@ -63,11 +64,9 @@ static enum atl_code describe_undo(struct compute_ct_task *worker, const char **
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
     const char *journal = "undo-copy";
-    for (size_t i = 0; i < list->n_volume; i++)
-        if (!compute_cleanup_keeps(named, count, list->volume[i]->volid))
-            journal = atl_arena_format(&worker->arena, "%s %s", journal, list->volume[i]->volid);
-    for (size_t i = 0; i < list->n_unread_storage; i++)
-        journal = atl_arena_format(&worker->arena, "%s %s:", journal, list->unread_storage[i]);
+    for (char **kept = compute_cleanup_keep_list(list, &worker->arena, &(size_t){0}); *kept != NULL; kept++)
+        if (!compute_cleanup_keeps(named, count, *kept))
+            journal = atl_arena_format(&worker->arena, "%s %s", journal, *kept);
     *ret_journal = journal;
     return ATL_OK;
 }

@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "disks/journal.h"
+#include "guest/cleanup.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/wait.h"
@@ -76,10 +77,8 @@ enum atl_code compute_vm_note_volumes(struct compute_vm_task *worker, struct atl
     if (code != ATL_OK)
         return code;
     atl_buf_char(&text, '\n');
-    for (size_t i = 0; i < list->n_volume; i++)
-        atl_buf_printf(&text, "%s\n", list->volume[i]->volid);
-    for (size_t i = 0; i < list->n_unread_storage; i++)
-        atl_buf_printf(&text, "%s:\n", list->unread_storage[i]);
+    for (char **kept = compute_cleanup_keep_list(list, &worker->arena, &(size_t){0}); *kept != NULL; kept++)
+        atl_buf_printf(&text, "%s\n", *kept);
     atl_buf_text(&text, "end\n");
     return compute_vm_write_note(worker, "volumes", text.data, err);
 }

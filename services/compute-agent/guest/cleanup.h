@@ -53,7 +53,8 @@ void compute_cleanup_task_ended(struct compute_cleanup *cleanup, const struct at
  */
 bool compute_cleanup_is_reservation(const struct atl_file *file, const Atoll__Bus__V1__Revision *reserved);
 
-/* Builds the list for compute_cleanup_keeps() from the volumes that exist before a creation. In the arena. */
+/* Builds the list for compute_cleanup_keeps() from the volumes that exist before a creation or a copy. It is
+ * NULL-terminated, in the arena. */
 char **compute_cleanup_keep_list(const Atoll__Storage__V1__ListOfGuestReply *list, struct atl_arena *arena,
                                  size_t *ret_count);
 
