@@ -591,6 +591,16 @@ class Killed(VolumeCase):
             self.assertEqual((self.snapshots(161), volumes(161)), ({"current": None}, before), point)
             self.ok(rest.post(f"{LXC}/161/snapshot", snapname="one"))
 
+    def test_a_rollback_is_given_up_if_a_failover_has_lost_a_part_of_its_snapshot(self) -> None:
+        self.create(182)
+        volume = f"rootfs: {self.config(182)['rootfs']}\n"
+        node.cli.store_put(f"nodes/{NODE}/lxc/182.conf",
+                           f"journal: rollback one\nlock: rollback\n{volume}\n[one]\n{volume}snapstate: delete\n")
+        upid = rest.post(f"{LXC}/182/repair")
+        rest.wait(upid)
+        self.assertNotIn("lock", self.config(182))
+        self.assertIn("the rollback is given up", log_of(upid))
+
     def test_a_clone_leaves_nothing(self) -> None:
         self.create(162, mp0="local:0.01,mp=/srv")
         for _ in range(4):  # several tasks then start in one second

@@ -215,11 +215,8 @@ enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *co
                                         struct atl_error *err)
 {
     const struct compute_snapshots file = compute_ct_snapshots(&worker->doc);
-    if (compute_snapshots_find(&file, words[0]) == NULL) {
-        atl_task_warn(worker->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
-                      words[0]);
+    if (compute_guest_lacks_snapshot(&worker->guest, &file, words[0]))
         return compute_ct_journal_write(worker, NULL, NULL, err);
-    }
     enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
     if (code == ATL_OK && compute_ct_task_is_running(worker, worker->vmid))
         code = compute_ct_stop_guest(worker, worker->doc.now->config->hookscript, err);

@@ -316,11 +316,9 @@ static enum atl_code stop_for_rollback(struct compute_vm_task *worker, struct at
 static enum atl_code roll_back(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct atl_section *section = find_snapshot(worker);
-    if (section == NULL || compute_section_settings(section, &worker->arena)->snapstate != NULL) {
-        atl_task_warn(worker->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
-                      snapshot_name(worker));
+    const struct compute_snapshots snapshots = compute_file_snapshots(&worker->file);
+    if (compute_guest_lacks_snapshot(&worker->guest, &snapshots, snapshot_name(worker)))
         return ATL_OK;
-    }
     enum atl_code code = stop_for_rollback(worker, err);
     for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
          disk++) {

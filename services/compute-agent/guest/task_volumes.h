@@ -6,6 +6,7 @@
 #define COMPUTE_GUEST_TASK_VOLUMES_H
 
 #include "atoll/storage/v1/volume.pb-c.h"
+#include "core/guest/snapshots.h"
 #include "guest/task.h"
 
 enum compute_volume_step {
@@ -18,6 +19,10 @@ enum compute_volume_step {
 ATL_MUST_CHECK enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest,
                                                            enum compute_volume_step step, const char *volid,
                                                            const char *name, struct atl_error *err);
+
+/* Warns and returns true if the snapshot of an interrupted rollback is missing or incomplete. */
+bool compute_guest_lacks_snapshot(struct compute_guest_task *guest, const struct compute_snapshots *file,
+                                  const char *name);
 
 /*
  * True if the value of a setting names a volume of the guest that this node lacks. A pending disk is not
