@@ -9,6 +9,7 @@ import os
 import shutil
 import stat
 import subprocess
+import tarfile
 import unittest
 import urllib.parse
 from typing import Any, Callable, Iterator, cast
@@ -307,6 +308,22 @@ class Settings(Case):
         self.addCleanup(self.destroy, 108)
         self.assertEqual(rest.wait(rest.post(LXC, **params, **{"ignore-unpack-errors": 1})), "WARNINGS: 1")
         self.assertTrue(os.path.exists(f"{node.top}/local/images/108/subvol-108-disk-0.subvol/etc/last"))
+
+    def test_a_template_may_write_through_links_and_name_foreign_owners(self) -> None:
+        members: list[tuple[str, dict[str, Any]]] = [
+            ("usr/lib", {"type": tarfile.DIRTYPE, "mode": 0o755}), ("lib", {"type": tarfile.SYMTYPE, "linkname": "/usr/lib"}),
+            ("lib/file", {"uid": 7, "mode": 0o4755}), ("lib/file", {"type": tarfile.LNKTYPE, "linkname": "lib/file"}),
+            ("usr/lib/foreign", {"uid": 70000, "mode": 0o4755})]
+        with tarfile.open(os.path.join(node.top, "local/template/cache/odd.tar"), "w") as archive:
+            for name, fields in members:
+                member = tarfile.TarInfo(name)
+                for field, value in fields.items():
+                    setattr(member, field, value)
+                archive.addfile(member)
+        self.create(109, "odd.tar", rootfs="local:0")
+        folder = f"{node.top}/local/images/109/subvol-109-disk-0.subvol/usr/lib"
+        found = [os.stat(f"{folder}/{name}") for name in ("file", "foreign")]
+        self.assertEqual([(info.st_uid, info.st_mode & 0o7777) for info in found], [(100007, 0o4755), (100000, 0o755)])
 
 
 class Images(Case):
