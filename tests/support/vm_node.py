@@ -1,5 +1,6 @@
 """A node for VM tests: config-store, storage-agent, compute-agent and a private libvirtd. Call isolate("--net") first. The
 folders are in /tmp, to keep socket paths short."""
+import contextlib
 import json
 import os
 import shutil
@@ -12,7 +13,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from .cli import Cli
-from .deploy import layout
+from .deploy import cleanup, layout
 from .paths import LIBVIRT_CACHE, binary
 from .wait import wait_for
 
@@ -40,6 +41,7 @@ class VmNode:
         self.accel = accel
         self.options = list(options)
         self.processes = {}
+        self.old_cgroups = cleanup.cgroups()
         self.uri = "qemu+unix:///system?socket=" + os.path.join(self.dir, "lv", "sock", "libvirt-sock")
         layout.make_run_dir(self.run)
         layout.make_state_dir(self.state)
@@ -120,6 +122,10 @@ class VmNode:
                     self.kill(name, signal.SIGTERM)
                 except subprocess.TimeoutExpired:
                     pass
+        for folder in set(cleanup.cgroups()) - set(self.old_cgroups):
+            if os.path.basename(folder.rstrip("/")) == "machine":  # libvirtd creates it and never removes it
+                with contextlib.suppress(OSError):  # another node has a guest in it
+                    os.rmdir(folder)
         if os.environ.get("ATL_KEEP_LOGS"):
             for name in ("compute-agent", "storage-agent", "config-store"):
                 shutil.copy(os.path.join(self.dir, name + ".log"), os.environ["ATL_KEEP_LOGS"])
