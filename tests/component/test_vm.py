@@ -472,6 +472,21 @@ class WithoutGuest(OneNode):
 class StartWithNode(OneNode):
     driver = "fake"
 
+    def test_waiting_for_a_storage_delays_no_other_guest(self) -> None:
+        boot_id, folder = os.path.join(self.node.state, "compute-agent", "boot-id"), os.path.join(self.node.state, "late")
+        wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))
+        self.node.api("create", "/storage", storage="late", type="dir", path=folder, content="images")
+        self.create(7311, memory=128, onboot=1, scsi0="late:0.001", startup="order=1")
+        self.create(7312, memory=128, onboot=1, startup="order=2")
+        self.node.api("set", "/storage/late", is_mountpoint=1)
+        self.node.kill("compute-agent", signal.SIGTERM)
+        os.unlink(boot_id)
+        self.node.start_compute()
+        wait_for("7312 runs", 20, lambda: self.state(7312) == "running")
+        self.assertEqual(self.node.api("get", f"/nodes/{NODE}/tasks", typefilter="qmstart", vmid=7311), [])
+        self.node.api("set", "/storage/late", delete="is_mountpoint")
+        wait_for("7311 runs", 20, lambda: self.state(7311) == "running")
+
     def test_onboot_guests_start_once_in_their_order(self):
         boot_id = os.path.join(self.node.state, "compute-agent", "boot-id")
         wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))

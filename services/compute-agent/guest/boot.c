@@ -1,4 +1,7 @@
-/* Starts the guests with `onboot` once after the host has booted. */
+/*
+ * Starts the guests with `onboot` once after the host has booted. Each round starts those whose storages are
+ * active, in their order, because Ceph or a file server may need longer than this node.
+ */
 #include "guest/boot.h"
 
 #include <errno.h>
@@ -9,13 +12,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "core/guest/startup.h"
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "tree/cache_text.h"
 
 enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64 };
+#define STORAGE_TIMEOUT (15 * ATL_MINUTE)
+#define STORAGE_PERIOD  (3 * ATL_SECOND)
 
 struct boot_start {
     size_t module;
@@ -34,6 +42,12 @@ struct compute_boot {
     struct boot_start *starts;     /* module of each guest */
     size_t count;
     size_t next;
+    size_t deferred; /* this round has put so many guests back, at the start of `order` */
+    bool has_deferred;
+    bool knows_storages;      /* in this round */
+    struct atl_arena arena;   /* of this round */
+    struct atl_list inactive; /* storages */
+    atl_ns storages_deadline;
 };
 
 static void read_line(const char *path, char *text, size_t size)
@@ -134,15 +148,75 @@ static bool collect_guests(struct compute_boot *boot)
     return true;
 }
 
-static void start_guest(struct compute_boot *boot, uint32_t vmid)
+/* Without an answer, the guests try to start, and their tasks say what is wrong. */
+static void on_storages(const struct atl_reply *reply, void *user)
 {
-    for (size_t i = 0; i < boot->count; i++) {
-        if (boot->starts[i].vmid != vmid)
-            continue;
-        size_t module = boot->starts[i].module;
-        boot->compute->modules[module]->boot_start(boot->compute->module_states[module], vmid);
-        return;
+    struct compute_boot *boot = user;
+    const Atoll__Storage__V1__ListOnNodeReply *list =
+        reply->code == ATL_OK ? (const void *)reply->output : NULL;
+    boot->call = NULL;
+    boot->knows_storages = true;
+    for (size_t i = 0; list != NULL && i < list->n_entry; i++)
+        if (!list->entry[i]->active && atl_clock_monotonic() < boot->storages_deadline)
+            atl_list_add(&boot->inactive, atl_arena_strdup(&boot->arena, list->entry[i]->storage),
+                         &boot->arena);
+    boot_wait(boot, ATL_MS);
+}
+
+static void begin_round(struct compute_boot *boot)
+{
+    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    pb_storage_list_on_node_request_set_node(&request, boot->compute->options.node);
+    pb_storage_list_on_node_request_set_enabled(&request, true);
+    boot->inactive = (struct atl_list){0};
+    atl_arena_done(&boot->arena);
+    boot->call = atl_bus_call(boot->compute->bus, &atl_rpc_storage_v1_Storage_ListOnNode, &request.base,
+                              &(const struct atl_call_options){0}, on_storages, boot);
+}
+
+static bool lacks_storage(const struct compute_boot *boot, const struct boot_start *start)
+{
+    char path[COMPUTE_GUEST_PATH_MAX];
+    compute_guest_path(compute_guest_kind_from_text(boot->compute->modules[start->module]->name),
+                       boot->compute->options.node, start->vmid, path);
+    const char *text = atl_tree_cache_plain(atl_tree_cache_get(boot->compute->tree_cache, path));
+    for (size_t i = 0; text != NULL && i < boot->inactive.count; i++)
+        if (compute_startup_needs_storage(text, boot->inactive.items[i]))
+            return true;
+    return false;
+}
+
+/* Returns false if the guest must wait. */
+static bool start_guest(struct compute_boot *boot, uint32_t vmid)
+{
+    const struct boot_start *start = boot->starts;
+    while (start->vmid != vmid)
+        start++;
+    if (lacks_storage(boot, start))
+        return false;
+    boot->compute->modules[start->module]->boot_start(boot->compute->module_states[start->module], vmid);
+    return true;
+}
+
+static void continue_round(struct compute_boot *boot)
+{
+    while (boot->next < boot->count) {
+        const struct compute_startup guest = boot->order[boot->next++];
+        if (!start_guest(boot, guest.vmid)) {
+            boot->order[boot->deferred++] = guest;
+        } else if (boot->next < boot->count && !compute_startup_together(boot->order, boot->next)) {
+            boot_wait(boot, (atl_ns)guest.up_s * ATL_SECOND + ATL_SECOND);
+            return;
+        }
     }
+    if (boot->deferred > 0 && !boot->has_deferred)
+        atl_log(ATL_NOTICE, "boot-waits", "%zu guests with onboot wait for their storages", boot->deferred);
+    boot->has_deferred = true;
+    boot->count = boot->deferred;
+    boot->next = boot->deferred = 0;
+    boot->knows_storages = false;
+    if (boot->count > 0)
+        boot_wait(boot, STORAGE_PERIOD);
 }
 
 static void boot_step(void *user)
@@ -159,16 +233,13 @@ static void boot_step(void *user)
             return;
         }
         save_boot_id(boot);
+        boot->storages_deadline = atl_clock_monotonic() + STORAGE_TIMEOUT;
         atl_log(ATL_NOTICE, "boot-guests", "the host has booted: starting %zu guests", boot->count);
     }
-    while (boot->next < boot->count) {
-        start_guest(boot, boot->order[boot->next].vmid);
-        boot->next++;
-        if (boot->next < boot->count && !compute_startup_together(boot->order, boot->next)) {
-            boot_wait(boot, (atl_ns)boot->order[boot->next - 1].up_s * ATL_SECOND + ATL_SECOND);
-            return;
-        }
-    }
+    if (boot->knows_storages)
+        continue_round(boot);
+    else if (boot->count > 0)
+        begin_round(boot);
 }
 
 struct compute_boot *compute_boot_open(struct compute_agent *compute)
@@ -194,6 +265,7 @@ void compute_boot_close(struct compute_boot **boot_pointer)
     atl_timer_free(boot->timer);
     if (boot->call != NULL)
         atl_call_cancel(boot->call);
+    atl_arena_done(&boot->arena);
     free(boot->order);
     free(boot->starts);
     free(boot);

@@ -77,3 +77,18 @@ size_t compute_shutdown_group(const struct compute_startup *list, size_t remaini
         size++;
     return size;
 }
+
+bool compute_startup_needs_storage(const char *text, const char *storage)
+{
+    const size_t length = strlen(storage);
+    for (const char *line = text; line[0] != '\0' && line[0] != '['; line += strspn(line, "\r\n")) {
+        const char *end = line + strcspn(line, "\r\n");
+        const bool counts = line[0] != '#' && strncmp(line, "unused", strlen("unused")) != 0;
+        for (const char *at = line; counts && at + length + 1 < end; at++)
+            if (strchr(" \t:=,", *at) != NULL && memcmp(at + 1, storage, length) == 0 &&
+                at[length + 1] == ':')
+                return true;
+        line = end;
+    }
+    return false;
+}

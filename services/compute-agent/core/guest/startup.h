@@ -23,6 +23,9 @@ void compute_startup_sort(struct compute_startup *list, size_t count);
 /* True if list[next] may start together with its predecessor: same order and no delay. */
 bool compute_startup_together(const struct compute_startup *list, size_t next);
 
+/* True if the current settings in a guest's file have a volume on the storage. Unused disks do not count. */
+bool compute_startup_needs_storage(const char *text, const char *storage);
+
 /* Returns how many guests at the end of the first `remaining` sorted entries shut down together. */
 size_t compute_shutdown_group(const struct compute_startup *list, size_t remaining);
 
