@@ -170,6 +170,7 @@ struct atl_task_call {
     atl_ns deadline;
     const char *node; /* NULL: this node */
     bool to_the_end;  /* continue even if the task is stopped; for clean-up calls */
+    atl_ns patience;  /* how long to wait for a service that is down; 0: as the bus does */
 };
 ATL_MUST_CHECK enum atl_code atl_task_call_at(struct atl_task *task, const struct atl_task_call *call,
                                               struct atl_arena *arena, const ProtobufCMessage **ret_output,

@@ -240,7 +240,8 @@ enum atl_code atl_task_call_at(struct atl_task *task, const struct atl_task_call
     if (code != ATL_OK)
         return code;
     struct wait_op op;
-    atl_ns retry_until = atl_clock_monotonic() + (params->node != NULL ? NODE_RETRY_TIME : 0);
+    atl_ns retry_until =
+        atl_clock_monotonic() + params->patience + (params->node != NULL ? NODE_RETRY_TIME : 0);
     for (;;) { /* the bus is new, and connecting to a busy node may take longer than one call waits */
         op = (struct wait_op){.arena = arena, .rpc = params->rpc, .err = err};
         code = call_once(task, bus, params, &op, err);

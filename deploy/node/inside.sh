@@ -43,6 +43,13 @@ if [ "$NODE_ISOLATED" = 1 ]; then
     mount -t tmpfs -o mode=1777 tmpfs /dev/shm
     mkdir -p "$NODE_STATE/srv"
     mount --bind "$NODE_STATE/srv" /srv # the same storage path is a different folder on each node
+    # Each node has its own Ceph daemons.
+    for folder in etc/ceph var/lib/ceph var/log/ceph run/ceph; do
+        [ -d /etc/ceph ] || break
+        mkdir -p "/$folder" "$NODE_STATE/ceph/$folder"
+        chown --reference="/$folder" "$NODE_STATE/ceph/$folder"
+        mount --bind "$NODE_STATE/ceph/$folder" "/$folder"
+    done
     ip link set lo up
     # Wait for the parent to move one end of a veth pair into this namespace.
     for _ in $(seq 200); do

@@ -1,13 +1,13 @@
 pkg_check_modules(CURL REQUIRED libcurl) # only the headers; see rest/curl.h
 find_path(CZMQ_HEADERS czmq.h REQUIRED) # only the headers; see cli_certificate.c
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
-atl_core(cli_core core/cli_commands.c core/cli_args.c core/cli_complete.c core/cli_forms.c core/cli_help.c core/cli_man.c core/cli_confirm.c core/cli_table.c
+atl_core(cli_core core/cli_ceph.c core/cli_commands.c core/cli_args.c core/cli_complete.c core/cli_forms.c core/cli_help.c core/cli_man.c core/cli_confirm.c core/cli_table.c
   core/cli_text.c core/cli_units.c core/cli_aliases.c core/cli_hints.c core/cli_answer.c core/cli_children.c core/cli_data.c
   core/cli_link.c core/cli_machine.c core/cli_owner.c
   LIBS atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
-add_executable(atoll main.c cli_backup.c cli_certificate.c cli_channel.c cli_console.c cli_download.c cli_events.c cli_exec.c
+add_executable(atoll main.c cli_backup.c cli_ceph.c cli_certificate.c cli_channel.c cli_console.c cli_download.c cli_events.c cli_exec.c
   cli_import.c cli_input.c cli_live.c cli_local.c cli_nodes.c cli_pages.c cli_remote.c cli_run.c
   cli_steps.c cli_store.c cli_upload.c cli_container.c cli_copy.c cli_import_machine.c cli_launch.c cli_root.c cli_vm.c
   cli_volume.c)
@@ -20,7 +20,7 @@ install(TARGETS atoll RUNTIME DESTINATION bin)
 # deploy/package/links puts them into /usr/bin and /usr/sbin.
 set(links ${CMAKE_BINARY_DIR}/links)
 file(MAKE_DIRECTORY ${links})
-foreach(name qm pct pvesh pvesm pveum pvecm pvesr ha-manager vzdump qmrestore pveam pveversion)
+foreach(name qm pct pvesh pvesm pveum pvecm pvesr ha-manager vzdump qmrestore pveam pveceph pveversion)
   add_custom_command(TARGET atoll POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink atoll $<TARGET_FILE_DIR:atoll>/${name})
   file(CREATE_LINK ../../../bin/atoll ${links}/${name} SYMBOLIC)

@@ -168,6 +168,12 @@ ATL_MUST_CHECK enum atl_code cli_launch_run(struct cli_args *args, const struct 
                                             struct atl_arena *arena, struct atl_errors *errors,
                                             struct atl_error *err);
 
+/* Before `atoll ceph setup` on a terminal, asks whether the plan is right. Errors: ATL_E_CANCELLED it is not.
+ */
+ATL_MUST_CHECK enum atl_code cli_ceph_confirm(struct cli_args *args, const struct cli_transport *transport,
+                                              struct atl_arena *arena, struct atl_errors *errors,
+                                              struct atl_error *err);
+
 /* `qm wait`, and `qm monitor` with its commands on standard input. */
 ATL_MUST_CHECK enum atl_code cli_vm_wait(struct cli_args *args, const struct cli_transport *transport,
                                          struct atl_arena *arena, struct atl_errors *errors,

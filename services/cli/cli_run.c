@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/cli_ceph.h"
 #include "core/cli_children.h"
 #include "core/cli_link.h"
 
@@ -46,7 +47,10 @@ enum atl_code cli_print_answer(const struct cli_args *args, const char *json, st
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct cli_table_options options = {.width = terminal_width(), .zone_offset = zone_offset};
-    enum atl_code code = cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err);
+    const bool is_prose = wants_table(args) && args->command != NULL && strcmp(args->noun, "ceph") == 0 &&
+                          cli_ceph_text(args->command->rpc, json, &text);
+    enum atl_code code =
+        is_prose ? ATL_OK : cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err);
     if (code == ATL_OK && text.data != NULL && fputs(text.data, stdout) == EOF)
         code = atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
     return code;
@@ -94,6 +98,8 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
         return cli_certificate_authorize(args, transport, arena, ret_json, errors, err);
     if (code == ATL_OK)
         code = cli_node_add(args, transport, arena, err);
+    if (code == ATL_OK)
+        code = cli_ceph_confirm(args, transport, arena, errors, err);
     if (code == ATL_OK)
         code = transport->call(transport->self, args->command->rpc, args->params, args->count, ret_json,
                                errors, err);

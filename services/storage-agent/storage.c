@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/image/v1/work.atl.h"
+#include "ceph/ceph.h"
 #include "disks/disks.h"
 #include "download/download.h"
 #include "import/import.h"
@@ -27,8 +28,9 @@ static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
 
 /* A download lasts as long as its server likes, so it must not delay the other tasks. */
 static const char *const download_tasks[] = {"download", "ociregistrypull", "imageupdate", NULL};
-/* These wait for ZFS, which can take days. */
-static const char *const pool_tasks[] = {"zfsscrub", "zfsreplace", "zfsattach", NULL};
+/* These wait for ZFS or Ceph, which can take days. */
+static const char *const pool_tasks[] = {"zfsscrub",        "zfsreplace", "zfsattach",     "cephreplaceosd",
+                                         "cephbulkrestart", "cephsetup",  "cephcreateosd", NULL};
 static const struct atl_task_lane lanes[] = {{download_tasks, DOWNLOADS_MAX}, {pool_tasks, POOL_TASKS_MAX}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_image_v1_DownloadJob,
@@ -173,10 +175,11 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_driver_set_node(program->node);
     storage_driver_set_folders(program->run_dir, program->state_dir);
     agent->tree_cache = atl_tree_cache_open(
-        agent->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg",
-                                          "priv/storage/", "priv/ceph/", "priv/zfs/", "corosync.conf",
-                                          "nodes/", "jobs.cfg", "datacenter.cfg", STORAGE_SOURCES_FILE,
-                                          "replication.cfg", ATL_REPLICA_RECORDS, ATL_RETIRED_FOLDER, NULL});
+        agent->bus,
+        (const char *const[]){ATL_AUTHORIZER_PREFIXES, "storage.cfg", "ha/resources.cfg", "priv/storage/",
+                              "priv/ceph/", "priv/zfs/", "corosync.conf", "nodes/", "jobs.cfg",
+                              "datacenter.cfg", STORAGE_SOURCES_FILE, "replication.cfg", ATL_REPLICA_RECORDS,
+                              ATL_RETIRED_FOLDER, STORAGE_CEPH_PREFIXES, NULL});
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);
     agent->cluster = atl_cluster_open(&(const struct atl_cluster_options){
@@ -188,6 +191,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->snapshot_pool = open_pool(agent, SNAPSHOT_THREADS, QUEUE_MAX);
     agent->backup_pool = open_pool(agent, THREADS, QUEUE_MAX);
     agent->fetch_pool = open_pool(agent, FETCH_THREADS, QUEUE_MAX);
+    agent->ceph_pool = open_pool(agent, FETCH_THREADS, QUEUE_MAX);
+    agent->ceph_keeper = storage_ceph_keeper_new(agent);
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
     agent->pusher = storage_pusher_new(agent);
@@ -208,6 +213,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_imports(agent);
     storage_serve_scans(agent);
     storage_serve_disks(agent);
+    storage_serve_ceph(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
     storage_serve_locks(agent);
@@ -244,6 +250,8 @@ void storage_stop(void *self)
     (void)atl_pool_free(&agent->pool);
     (void)atl_pool_free(&agent->backup_pool);
     (void)atl_pool_free(&agent->fetch_pool);
+    (void)atl_pool_free(&agent->ceph_pool);
+    storage_ceph_keeper_free(&agent->ceph_keeper);
     storage_copies_stop(agent->copies);
     (void)atl_pool_free(&agent->copy_pool);
     (void)atl_pool_free(&agent->move_pool);

@@ -21,6 +21,7 @@ struct storage_uploads;
 struct storage_copies;
 struct storage_pusher;
 struct storage_sweeper;
+struct storage_ceph_keeper;
 
 struct storage_agent {
     struct atl_program *program;
@@ -38,6 +39,8 @@ struct storage_agent {
     struct atl_pool *snapshot_pool; /* for snapshots while a guest stands still */
     struct atl_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
     struct atl_pool *fetch_pool;    /* for requests that wait for a web server or a registry */
+    struct atl_pool *ceph_pool;     /* for commands to Ceph */
+    struct storage_ceph_keeper *ceph_keeper;
     struct storage_uploads *uploads;
     struct storage_copies *copies;
     struct storage_pusher *pusher;

@@ -16,6 +16,7 @@ target_link_libraries(atoll-storage-driver PRIVATE storage_worker_reuse)
 if(ATL_SANITIZE) # AddressSanitizer needs the C++ library before librados is loaded
   target_link_options(atoll-storage-driver PRIVATE -Wl,--push-state,--no-as-needed,-l:libstdc++.so.6,--pop-state)
 endif()
+add_subdirectory(ceph)
 add_subdirectory(disks)
 add_subdirectory(tests)
 target_sources(atoll-storage-worker PRIVATE files_socket.c)

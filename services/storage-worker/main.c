@@ -71,7 +71,7 @@ static char *peek_storage(int connection)
     char *text = atl_arena_alloc(&arena, PEEK_BYTES);
     const ssize_t size = recv(connection, text, PEEK_BYTES, MSG_PEEK | MSG_DONTWAIT);
     if (size <= 0 || worker_request_read(text, (size_t)size, &arena, &request, NULL) != ATL_OK ||
-        strcmp(request->type, "rbd") != 0)
+        (strcmp(request->type, "rbd") != 0 && strcmp(request->type, "ceph") != 0))
         return NULL;
     return atl_format("%s", request->storage);
 }

@@ -28,7 +28,8 @@ VALID_VALUES = {"vmid": "100", "userid": ADMIN, "sid": "vm:100", "size": "1G", "
                 "fingerprint": ":".join(["00"] * 32), "address": "127.0.0.1", "path": "/name", "url": "http://127.0.0.1/name",
                 "target-endpoint": f"host=127.0.0.1,apitoken=PVEAPIToken={ADMIN}!name={SECRET}"}
 VALUES_BY_PATH = {"/change-owner": {"group": "vm/100"}, "/replication": {"id": "100-0"},
-                  "/disks/": {"disk": "/dev/null", "device": "/dev/null"}}
+                  "/disks/": {"disk": "/dev/null", "device": "/dev/null"},
+                  "/ceph/": {"dev": "/dev/null", "config-keys": "osd:name"}}
 
 
 def required_parameters(method: dict[str, Any]) -> dict[str, Any]:

@@ -28,6 +28,7 @@ VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "core/hardware/", COMPUTE
 CT = (COMPUTE + "ct/", COMPUTE + "core/ct/", COMPUTE + "guest/", COMPUTE + "drivers/lxc")
 MOVE = (COMPUTE + "move/", COMPUTE + "core/move/", "common/stream/")
 DOWNLOAD = (STORAGE + "download/", STORAGE + "core/download/")
+CEPH = (STORAGE + "ceph/", STORAGE + "core/ceph/", "services/storage-worker/ceph/")
 C_CODE = ("common/", "services/", "tools/simulate/")
 LONG = {
     "checks.analyzer_1": LongTest(500, C_CODE),
@@ -53,6 +54,7 @@ LONG = {
     "component.backup_storages": LongTest(20, (STORAGE + "backup/",)),
     "component.backup_store": LongTest(60, (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/")),
     "component.bus_link": LongTest(20, ("common/bus/",)),
+    "component.ceph_node": LongTest(240, CEPH),
     "component.cli": LongTest(330, ("services/cli/",)),
     "component.concurrent": LongTest(20, (COMPUTE + "guest/", "common/tree/")),
     "component.consoles": LongTest(70, (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c")),
@@ -101,6 +103,7 @@ LONG = {
     "component.watchdog": LongTest(20, ("services/watchdog/",)),
     "testbed.associate": LongTest(50, (GATEWAY + "cluster.c", CONFIG + "cluster/join/")),
     "testbed.backup_moves": LongTest(220, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
+    "testbed.ceph": LongTest(700, CEPH),
     "testbed.cluster": LongTest(480, (CONFIG + "cluster/", "common/member/")),
     "testbed.copy_volume": LongTest(30, (STORAGE + "content/task_copy.c", STORAGE + "transfer/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
@@ -131,6 +134,7 @@ LONG = {
     "debian13.debian13": LongTest(1100, ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt")),
     "debian13.gate": LongTest(1200, ("deploy/packages.txt", "tests/harness/", "tools/cmake/", ".clang-")),
     "lab.lab": LongTest(780, ("deploy/package/",)),
+    "lab.lab_ceph": LongTest(1200),
     "lab.lab_cluster": LongTest(1100),
     "lab.lab_debian13": LongTest(1100),
     "lab.lab_empty": LongTest(1200),

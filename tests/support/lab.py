@@ -27,6 +27,7 @@ def all_active(*units: str) -> str:
 
 class Lab:
     IMAGE = lab_image.FULL
+    MEMORY_MIB = 1536
     SPARE_DISKS = 0
     SETTINGS = "WATCHDOG_OPTIONS=--device identity:i6300ESB\n"
 
@@ -58,7 +59,8 @@ class Lab:
 
     def machines(self) -> list[Machine]:
         image = lab_image.folder_of(self.IMAGE, self.release)
-        return [Machine(self.folder, i, self.state["port"], image) for i in range(1, self.state["machines"] + 1)]
+        return [Machine(self.folder, i, self.state["port"], image, self.MEMORY_MIB)
+                for i in range(1, self.state["machines"] + 1)]
 
     def machine(self, which: int | str) -> Machine:
         number = int(str(which).removeprefix("l"))

@@ -159,7 +159,7 @@ class Machine:
         lab_image.run("truncate", "-s", f"{size}M", self.path("share.raw"))
         lab_image.run("mkfs.ext4", "-q", "-F", "-O", "^has_journal", "-d", share, self.path("share.raw"))
         for number in range(spare_disks):
-            lab_image.run("truncate", "-s", "512M", self.path(f"spare{number}"))
+            lab_image.run("truncate", "-s", "6G", self.path(f"spare{number}"))
 
     def spare_disk_options(self) -> list[str]:
         names = sorted(name for name in os.listdir(self.folder) if name.startswith("spare"))

@@ -11,6 +11,7 @@ static const struct {
     {"access", "users, tokens, roles and permissions (also: user)"},
     {"agent", "prepare for a shutdown of the host (root on this node only)"},
     {"backup", "backups of guests, backup jobs and test restores"},
+    {"ceph", "the Ceph cluster on the nodes' disks"},
     {"cluster", "nodes, resources and tasks of the whole cluster"},
     {"datastore", "backup stores of a node, their server and their sync jobs"},
     {"events", "follow the events of the cluster; keys of ZeroMQ subscribers"},

@@ -418,6 +418,14 @@ static void on_node_list(const struct atl_reply *reply, void *user)
     start_task(selection);
 }
 
+static bool may_restart_node(const struct selection *selection)
+{
+    static const char *const power[] = {"Sys.PowerMgmt", NULL};
+    const char *path = atl_arena_format(selection->arena, "/nodes/%s", selection->compute->options.node);
+    return atl_authorizer_require(selection->compute->authorizer, atl_request_principal(selection->request),
+                                  path, power, NULL) == ATL_OK;
+}
+
 void compute_node_drain(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct drain_op *drain_op = atl_arena_new(atl_request_arena(request), struct drain_op);
@@ -426,6 +434,8 @@ void compute_node_drain(struct atl_request *request, const ProtobufCMessage *inp
     drain_op->in = (const Atoll__Node__V1__DrainRequest *)input;
     selection_init(selection, request, user, "migrate");
     selection->type = "drain";
+    selection->spec.has_expects_restart = true;
+    selection->spec.expects_restart = drain_op->in->vms == NULL && may_restart_node(selection);
     if (drain_op->in->has_max_workers)
         selection->spec.workers = drain_op->in->max_workers;
     selection->spec.has_with_local_disks = true;

@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "atoll/ceph/v1/job.atl.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/node/v1/work.pb-c.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
 #include "core/guest/guest.h"
 #include "node/bulk.h"
@@ -300,6 +302,17 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
     return ATL_OK;
 }
 
+/* Ceph must not copy the data of the node's OSDs while the node restarts. */
+static void announce_restart(struct bulk *bulk)
+{
+    const ProtobufCMessage *output = NULL;
+    struct atl_error error = {0};
+    if (atl_task_call(bulk->task, &atl_rpc_ceph_v1_CephNode_ExpectRestart,
+                      &pb_task_nothing_new(&bulk->arena)->base, 0, &bulk->arena, &output, &error) != ATL_OK &&
+        error.code != ATL_E_UNIMPLEMENTED)
+        atl_task_warn(bulk->task, "cannot set noout for the node's Ceph OSDs: %s", error.text);
+}
+
 static enum atl_code run_bulk_task(struct atl_task *task, const uint8_t *bytes, size_t size,
                                    struct atl_error *err)
 {
@@ -317,6 +330,8 @@ static enum atl_code run_bulk_task(struct atl_task *task, const uint8_t *bytes, 
         bulk->reader = atl_task_reader_new(atl_task_state_dir(task));
         code = run_children(bulk, err);
         atl_task_reader_free(bulk->reader);
+        if (code == ATL_OK && spec->expects_restart)
+            announce_restart(bulk);
     }
     atl_arena_done(&bulk->arena);
     atl_free_ptr(&bulk);

@@ -122,6 +122,13 @@ static Atoll__Cluster__V1__ClusterWork *new_join_spec(struct config_service *con
         atl_request_fail(request, &error, NULL);
         return NULL;
     }
+    if (config_tree_get(config_store_ahead(config->store), "ceph.conf") != NULL) {
+        config_refuse(
+            request, ATL_E_STATE, NULL,
+            "this node has a Ceph cluster, whose keys a join would replace; create the cluster here, or run "
+            "'atoll ceph purge'");
+        return NULL;
+    }
     Atoll__Cluster__V1__ClusterWork *spec = new_spec(config, links, atl_request_arena(request));
     spec->has_nodeid = params->has_nodeid;
     spec->nodeid = params->nodeid;

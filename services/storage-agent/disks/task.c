@@ -101,6 +101,7 @@ static enum atl_code change_storage(struct atl_task *task, const Atoll__Disk__V1
     else if (work->remove != NULL)
         call = (struct atl_task_call){&atl_rpc_storage_v1_Storage_Delete, &work->remove->base,
                                       .to_the_end = true};
+    call.patience = ATL_MINUTE;
     if (call.rpc == NULL || atl_task_call_at(task, &call, arena, &output, &cause) == ATL_OK)
         return ATL_OK;
     return atl_fail(err, cause.code, NULL, "the disks were changed, but storage '%s' was not: %s",

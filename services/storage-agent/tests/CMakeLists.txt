@@ -29,3 +29,5 @@ atl_unit_test(test_storage_download test_storage_download.c LIBS storage_downloa
 atl_fuzzer(fuzz_download fuzz_download.c LIBS storage_download_core)
 atl_unit_test(test_storage_import test_storage_import.c LIBS storage_import_core)
 atl_fuzzer(fuzz_import fuzz_import.c LIBS storage_import_core atl_import)
+atl_unit_test(test_storage_ceph test_storage_ceph.c LIBS storage_ceph_core)
+atl_fuzzer(fuzz_ceph fuzz_ceph.c LIBS storage_ceph_core)

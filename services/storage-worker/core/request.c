@@ -39,6 +39,8 @@ static const struct verb {
     {"import", VOLUME | PIPE | CHANGES},
     {"read-disks", 0},
     {"change-disks", VOLUME | CHANGES},
+    {"read-ceph", 0},
+    {"change-ceph", VOLUME | CHANGES},
 };
 
 static const struct verb *find_verb(const char *name)

@@ -1,4 +1,4 @@
 # The node's own disks.
-target_sources(storage_worker_core PRIVATE ../core/disks/inventory.c ../core/disks/json.c ../core/disks/layout.c
+target_sources(storage_worker_core PRIVATE ../core/disks/inventory.c ../core/disks/layout.c
   ../core/disks/reports.c ../core/disks/smart.c)
-target_sources(atoll-storage-driver PRIVATE actions.c arc.c folder.c lvm.c pool.c raw.c scrub.c survey.c)
+target_sources(atoll-storage-driver PRIVATE actions.c arc.c folder.c lvm.c osds.c pool.c raw.c scrub.c survey.c)

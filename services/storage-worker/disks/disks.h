@@ -30,6 +30,12 @@ worker_disks_fn worker_disks_survey, worker_disks_list, worker_disks_smart;
 /* Returns the surveyed disk or partition at a path, which may be a link, or NULL. */
 Atoll__Disk__V1__Disk *worker_disks_at(const struct worker_disks *disks, const char *path);
 
+/* osds.c. The first marks the surveyed disks that an OSD uses. */
+worker_disks_fn worker_disks_mark_osds;
+ATL_MUST_CHECK enum atl_code worker_disks_ceph_volumes(struct worker_disks *disks,
+                                                       Atoll__Ceph__V1__Report *ret_report,
+                                                       struct atl_error *err);
+
 /* raw.c */
 worker_disks_fn worker_disks_initialize, worker_disks_wipe;
 /* Checks that the job's devices are free, and puts them into the report. The job gets their stable paths. */

@@ -41,14 +41,6 @@ enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error 
     return ATL_OK;
 }
 
-static const char *make_uuid(struct atl_arena *arena)
-{
-    uint16_t parts[8];
-    atl_random_bytes_or_abort(parts, sizeof parts);
-    return atl_arena_format(arena, "%04x%04x-%04x-4%03x-a%03x-%04x%04x%04x", parts[0], parts[1], parts[2],
-                            parts[3] & 0xfff, parts[4] & 0xfff, parts[5], parts[6], parts[7]);
-}
-
 static enum atl_code make_partition(struct worker_disks *disks, const char *disk, const char **ret_device,
                                     struct atl_error *err)
 {
@@ -100,7 +92,7 @@ static enum atl_code make_folder(struct worker_disks *disks, const char *path, c
 {
     const Atoll__Disk__V1__Disk *disk = disks->report->disks[0];
     const char *device = disk->devpath;
-    const char *uuid = make_uuid(disks->arena);
+    const char *uuid = atl_random_uuid(atl_arena_alloc(disks->arena, ATL_UUID_SIZE));
     const char *unit = worker_mount_unit_write(disks->job->name, uuid, is_xfs ? "xfs" : "ext4", disks->arena);
     enum atl_code code = disk->parent == NULL ? make_partition(disks, disk->devpath, &device, err) : ATL_OK;
     if (code == ATL_OK)

@@ -105,8 +105,9 @@ static void disconnect(void)
     free(ATL_STEAL(kept.login));
 }
 
-static enum atl_code connect_cluster(struct worker_ceph *ceph, struct atl_error *err)
+enum atl_code worker_ceph_log_in(struct worker_ceph *ceph, struct atl_error *err)
 {
+    worker_expect(30 * ATL_SECOND);
     ATL_FREE_AT_EXIT char *login =
         atl_format("%s\n%s\n%s", ceph->user, ceph->monitors != NULL ? ceph->monitors : "",
                    ceph->key != NULL ? ceph->key : "");
@@ -135,10 +136,9 @@ static enum atl_code connect_cluster(struct worker_ceph *ceph, struct atl_error 
 enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
                                   struct atl_error *err)
 {
-    worker_expect(30 * ATL_SECOND);
     enum atl_code code = worker_ceph_describe(call, ret_ceph, err);
     if (code == ATL_OK)
-        code = connect_cluster(ret_ceph, err);
+        code = worker_ceph_log_in(ret_ceph, err);
     if (code != ATL_OK)
         return code;
     const int result = RADOS(ioctx_create)(ret_ceph->cluster, ret_ceph->pool, &ret_ceph->io);

@@ -25,7 +25,9 @@ struct worker_ceph {
 /* Reads the storage's settings. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code worker_ceph_describe(struct worker_call *call, struct worker_ceph *ret_ceph,
                                                   struct atl_error *err);
-/* Also opens the storage's pool and namespace. Reuses the last connection if it can. Errors: ATL_E_IO. */
+/* Sets `cluster`. Reuses the last connection if it can. Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code worker_ceph_log_in(struct worker_ceph *ceph, struct atl_error *err);
+/* Does both, and opens the storage's pool and namespace. */
 ATL_MUST_CHECK enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
                                                  struct atl_error *err);
 

@@ -35,7 +35,7 @@ struct worker_verb {
 extern const struct worker_verb worker_nfs[], worker_cifs[], worker_glusterfs[], worker_cephfs[],
     worker_lvm[], worker_lvmthin[], worker_rbd[];
 extern const struct worker_verb worker_iscsi[], worker_iscsidirect[], worker_zfspool[], worker_zfs[],
-    worker_btrfs[], worker_node_disks[];
+    worker_btrfs[], worker_node_disks[], worker_own_ceph[];
 
 /* Passes the request to the storage's plugin, which answers it. */
 worker_verb_fn worker_call_plugin;

@@ -1,4 +1,4 @@
-/* atoll-storage-driver RUN STATE: serves the request on its standard input, and for RBD further ones. */
+/* atoll-storage-driver RUN STATE: serves the request on its standard input, and for Ceph further ones. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -25,11 +25,11 @@ enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30, IDLE_MS = 20000 };
 static const struct {
     const char *type;
     const struct worker_verb *verbs;
-} drivers[] = {{"nfs", worker_nfs},         {"cifs", worker_cifs},   {"glusterfs", worker_glusterfs},
-               {"cephfs", worker_cephfs},   {"lvm", worker_lvm},     {"lvmthin", worker_lvmthin},
-               {"rbd", worker_rbd},         {"iscsi", worker_iscsi}, {"iscsidirect", worker_iscsidirect},
-               {"zfspool", worker_zfspool}, {"zfs", worker_zfs},     {"btrfs", worker_btrfs},
-               {"disks", worker_node_disks}};
+} drivers[] = {{"nfs", worker_nfs},          {"cifs", worker_cifs},     {"glusterfs", worker_glusterfs},
+               {"cephfs", worker_cephfs},    {"lvm", worker_lvm},       {"lvmthin", worker_lvmthin},
+               {"rbd", worker_rbd},          {"iscsi", worker_iscsi},   {"iscsidirect", worker_iscsidirect},
+               {"zfspool", worker_zfspool},  {"zfs", worker_zfs},       {"btrfs", worker_btrfs},
+               {"disks", worker_node_disks}, {"ceph", worker_own_ceph}, {"ceph-node", worker_own_ceph}};
 
 static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
 {

@@ -1,6 +1,7 @@
 /* The labels and the firmware of a disk can put any text into these reports. */
 #include <string.h>
 
+#include "core/ceph.h"
 #include "core/disks/inventory.h"
 #include "core/disks/layout.h"
 #include "core/disks/reports.h"
@@ -23,6 +24,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     atl_assert(worker_smart_read(text, &arena)->wearout <= 100);
     worker_thin_pools_read(atl_arena_strdup(&arena, text), &arena, &report);
     worker_pools_read(atl_arena_strdup(&arena, text), &arena, &report);
+    worker_ceph_read_volumes(atl_arena_strdup(&arena, text), &arena, pb_ceph_report_new(&arena));
+    worker_ceph_read_version(atl_arena_strdup(&arena, text), pb_ceph_host_new(&arena));
     char *rest = atl_arena_strdup(&arena, text);
     for (const Atoll__Disk__V1__PoolStatus *pool = NULL;
          (pool = worker_pool_status_read(&rest, &arena)) != NULL;)

@@ -12,7 +12,7 @@ const UNFOLLOWED = /proxy$|shell$|^(qm|vz)backup$|^backup/;
 
 /** These tasks show in the foot before they report progress. */
 export function isLongTask({ type }: Task): boolean {
-    return /^bulk-|all$|^(drain|download|vzdump)$/.test(type);
+    return /^bulk-|all$|^(drain|download|vzdump|cephsetup|cephreplaceosd|cephbulkrestart)$/.test(type);
 }
 
 export const followedTasks = computed(() =>

@@ -13,6 +13,7 @@ export type RiskKind =
     | 'disarmed'
     | 'maintenance'
     | 'noFailover'
+    | 'ceph'
     | 'backupFailed'
     | 'backupMissed'
     | 'replicationFailed'
@@ -34,6 +35,7 @@ export interface ClusterFacts {
     ha: Api['GET /cluster/ha/status/current']['out'];
     runs: Api['GET /cluster/backup-info/runs']['out'];
     uncovered: Api['GET /cluster/backup-info/not-backed-up']['out'];
+    ceph?: Api['GET /cluster/ceph/health']['out'];
 }
 
 const NAMED_MAX = 3;
@@ -91,6 +93,17 @@ function haRisks(resources: Resource[], { ha }: ClusterFacts): Risk[] {
     });
 }
 
+/** Ceph's problems come in groups, and its overview explains them. The first is the worst. */
+function cephRisk({ ceph: [first] = [] }: ClusterFacts): Risk | false {
+    if (!first) return false;
+    return {
+        kind: 'ceph',
+        values: { summary: first.summary ?? '' },
+        cure: '/ceph',
+        urgent: first.severity === 'error',
+    };
+}
+
 function jobRisks({ status, runs }: ClusterFacts): Risk[] {
     const backups = runs.flatMap(({ id = '', node = '', result, upid }): Risk[] => {
         if (result !== 'failed' && result !== 'missed') return [];
@@ -141,6 +154,7 @@ export function findRisks(resources: Resource[], facts: ClusterFacts): Risk[] {
     const all = [
         ...clusterRisks(resources, facts),
         ...troubles,
+        cephRisk(facts),
         ...jobRisks(facts),
         coverageRisk(resources, facts),
         ...haRisks(resources, facts),

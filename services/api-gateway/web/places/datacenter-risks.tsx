@@ -22,13 +22,14 @@ async function readFacts(): Promise<ClusterFacts & { incomplete: boolean }> {
         incomplete ||= rows === undefined;
         return rows ?? [];
     };
-    const [status, ha, runs, uncovered] = await Promise.all([
+    const [status, ha, runs, uncovered, ceph] = await Promise.all([
         read(() => call('GET /cluster/status', {})),
         read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
         read(() => call('GET /cluster/backup-info/runs', {})),
         read(() => call('GET /cluster/backup-info/not-backed-up', {})),
+        read(async () => (await call('GET /cluster/ceph/overview', {})).findings ?? []),
     ]);
-    return { status, ha, runs, uncovered, incomplete };
+    return { status, ha, runs, uncovered, ceph, incomplete };
 }
 
 export function Risks({ resources }: { resources: Resource[] }) {

@@ -31,7 +31,7 @@ function describe(disk: Row): string {
 }
 
 /** Takes several disks if the parameter is `devices`. Their order is that of the ticks. */
-function FreeDisks({ name, label, value, error, onChange, host }: InputProps & { host: string }) {
+export function FreeDisks({ name, label, value, error, onChange, host }: InputProps & { host: string }) {
     const free = useFresh(`free disks of ${host}`, () => readDisks(host, { type: 'unused', skipsmart: 1 }));
     const isList = name === 'devices';
     const chosen = splitList(value);

@@ -34,6 +34,7 @@ export const places: Place[] = [
     { path: '/nodes/:tab?', view: lazy(() => import('./nodes')), title: () => t('nodes'), tab: true, needs: ['Sys.'] },
     // Further tabs of the datacenter
     { path: '/storage', view: lazy(() => import('./storages')), title: () => t('storage'), tab: true, needs: ['Datastore.'] },
+    { path: '/ceph/:tab?', view: lazy(() => import('./ceph')), title: () => 'Ceph', tab: true, needs: ['Sys.Audit'] },
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
     { path: '/pools/:pool?/:tab?', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, needs: ['Pool.'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },

@@ -100,7 +100,7 @@ bool config_path_below(const char *path, const char *prefix)
 
 /* --- access rights of services -------------------------------------------------------------------------- */
 
-enum { PATTERNS_MAX = 10 };
+enum { PATTERNS_MAX = 12 };
 
 struct rights {
     const char *service;
@@ -129,10 +129,11 @@ static const struct rights table[] = {
     {"ha-lrm", {""}, {"priv/"}, {".state/ha/"}},
     {"sdn-agent", {""}, {"priv/"}, {"sdn/", "firewall/", "nodes/*/host.fw", ".state/sdn/"}},
     {"storage-agent",
-     {"", "priv/storage/", "priv/ceph/", "priv/zfs/"},
+     {"", "priv/storage/", "priv/ceph/", "priv/zfs/", "priv/ceph.client.admin.keyring",
+      "priv/ceph.mon.keyring"},
      {"priv/"},
-     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/",
-      "retired/"}},
+     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/", "retired/",
+      "ceph.conf", "priv/ceph.client.admin.keyring", "priv/ceph.mon.keyring"}},
 };
 
 static bool any_matches(const char *const *patterns, const char *path)

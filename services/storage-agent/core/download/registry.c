@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "core/download/json.h"
 #include "pure/buf.h"
+#include "pure/json_read.h"
 
 enum { SHA256_DIGITS = 64, TAG_MAX = 128, NAME_MAX_BYTES = 255, SHORT_DIGEST = 12, PLATFORMS_TEXT_MAX = 300 };
 
@@ -100,8 +100,8 @@ char *storage_reference_file(const struct storage_reference *reference, const ch
 static enum atl_code read_blob(json_object *descriptor, struct atl_arena *arena,
                                struct storage_blob *ret_blob, struct atl_error *err)
 {
-    json_object *size = storage_json_member(descriptor, "size", json_type_int);
-    const char *digest = storage_json_text(descriptor, "digest");
+    json_object *size = atl_json_member(descriptor, "size", json_type_int);
+    const char *digest = atl_json_text(descriptor, "digest");
     if (!is_digest(digest) || size == NULL || json_object_get_int64(size) < 0 ||
         json_object_get_int64(size) > blob_max_bytes)
         return atl_fail(err, ATL_E_INVALID, NULL,
@@ -113,23 +113,23 @@ static enum atl_code read_blob(json_object *descriptor, struct atl_arena *arena,
 /* An architecture without a variant takes any variant. */
 static bool is_platform(json_object *platform, const char *arch)
 {
-    const char *architecture = storage_json_text(platform, "architecture");
-    const char *variant = storage_json_text(platform, "variant");
+    const char *architecture = atl_json_text(platform, "architecture");
+    const char *variant = atl_json_text(platform, "variant");
     const size_t length = strcspn(arch, "/");
-    return strcmp(storage_json_text(platform, "os"), "linux") == 0 && strlen(architecture) == length &&
+    return strcmp(atl_json_text(platform, "os"), "linux") == 0 && strlen(architecture) == length &&
            strncmp(architecture, arch, length) == 0 &&
            (arch[length] == '\0' || variant[0] == '\0' || strcmp(variant, arch + length + 1) == 0);
 }
 
 static void add_platform(json_object *platform, struct atl_buf *list)
 {
-    const char *os = storage_json_text(platform, "os");
-    const char *variant = storage_json_text(platform, "variant");
+    const char *os = atl_json_text(platform, "os");
+    const char *variant = atl_json_text(platform, "variant");
     if (strcmp(os, "unknown") == 0 ||
         list->length > PLATFORMS_TEXT_MAX) /* "unknown": a build's attestation */
         return;
     atl_buf_printf(list, "%s%.16s/%.16s%s%.16s", list->length > 0 ? ", " : "", os,
-                   storage_json_text(platform, "architecture"), variant[0] != '\0' ? "/" : "", variant);
+                   atl_json_text(platform, "architecture"), variant[0] != '\0' ? "/" : "", variant);
 }
 
 static enum atl_code select_platform(json_object *manifests, const char *arch, struct atl_arena *arena,
@@ -137,12 +137,12 @@ static enum atl_code select_platform(json_object *manifests, const char *arch, s
 {
     ATL_BUF_AT_EXIT struct atl_buf others = {0};
     json_object *best = NULL;
-    for (size_t i = 0; i < storage_json_length(manifests); i++) {
+    for (size_t i = 0; i < atl_json_length(manifests); i++) {
         json_object *entry = json_object_array_get_idx(manifests, i);
-        json_object *platform = storage_json_member(entry, "platform", json_type_object);
+        json_object *platform = atl_json_member(entry, "platform", json_type_object);
         add_platform(platform, &others);
         /* amd64 without a variant runs on every processor; amd64/v3 does not. */
-        const bool is_plain = strchr(arch, '/') == NULL && storage_json_text(platform, "variant")[0] == '\0';
+        const bool is_plain = strchr(arch, '/') == NULL && atl_json_text(platform, "variant")[0] == '\0';
         if (is_platform(platform, arch) && (best == NULL || is_plain))
             best = entry;
     }
@@ -155,7 +155,7 @@ static enum atl_code select_platform(json_object *manifests, const char *arch, s
 static enum atl_code add_layer(json_object *layer, struct atl_arena *arena, struct storage_manifest *manifest,
                                struct atl_error *err)
 {
-    const char *type = storage_json_text(layer, "mediaType");
+    const char *type = atl_json_text(layer, "mediaType");
     struct storage_blob blob = {0};
     if (strstr(type, "foreign") != NULL || strstr(type, "nondistributable") != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the image has a layer that the registry does not hold");
@@ -172,10 +172,10 @@ static enum atl_code add_layer(json_object *layer, struct atl_arena *arena, stru
 static enum atl_code read_image(json_object *root, struct atl_arena *arena, struct storage_manifest *manifest,
                                 struct atl_error *err)
 {
-    json_object *config = storage_json_member(root, "config", json_type_object);
-    json_object *layers = storage_json_member(root, "layers", json_type_array);
-    const char *type = storage_json_text(config, "mediaType");
-    const size_t count = storage_json_length(layers);
+    json_object *config = atl_json_member(root, "config", json_type_object);
+    json_object *layers = atl_json_member(root, "layers", json_type_array);
+    const char *type = atl_json_text(config, "mediaType");
+    const size_t count = atl_json_length(layers);
     if (strcmp(type, "application/vnd.oci.image.config.v1+json") != 0 &&
         strcmp(type, "application/vnd.docker.container.image.v1+json") != 0)
         return atl_fail(err, ATL_E_INVALID, NULL,
@@ -194,9 +194,9 @@ enum atl_code storage_manifest_read(const char *text, size_t length, const char 
                                     struct atl_error *err)
 {
     static const char docker_type[] = "application/vnd.docker.distribution.manifest.v2+json";
-    STORAGE_JSON_AT_EXIT json_object *root = storage_json_parse(text, length);
-    json_object *manifests = storage_json_member(root, "manifests", json_type_array);
-    const bool is_docker = strcmp(storage_json_text(root, "mediaType"), docker_type) == 0;
+    ATL_JSON_AT_EXIT json_object *root = atl_json_parse(text, length);
+    json_object *manifests = atl_json_member(root, "manifests", json_type_array);
+    const bool is_docker = strcmp(atl_json_text(root, "mediaType"), docker_type) == 0;
     struct storage_manifest manifest = {
         .media_type = is_docker ? docker_type : "application/vnd.oci.image.manifest.v1+json"};
     if (root == NULL)
@@ -211,9 +211,9 @@ enum atl_code storage_manifest_read(const char *text, size_t length, const char 
 enum atl_code storage_image_config_check(const char *text, size_t length, const char *arch,
                                          struct atl_error *err)
 {
-    STORAGE_JSON_AT_EXIT json_object *config = storage_json_parse(text, length);
+    ATL_JSON_AT_EXIT json_object *config = atl_json_parse(text, length);
     if (is_platform(config, arch))
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "arch", "the image is for %.16s/%.16s, not for linux/%s",
-                    storage_json_text(config, "os"), storage_json_text(config, "architecture"), arch);
+                    atl_json_text(config, "os"), atl_json_text(config, "architecture"), arch);
 }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "atoll/image/v1/work.msg.h"
-#include "core/download/json.h"
+#include "pure/json_read.h"
 #include "pure/lines.h"
 
 enum { WORD_MAX = 32, PATH_MAX_BYTES = 512, SHA256_DIGITS = 64 };
@@ -29,15 +29,15 @@ static bool is_relative_path(const char *path)
 enum atl_code storage_streams_path(const char *text, size_t length, struct atl_arena *arena,
                                    const char **ret_path, struct atl_error *err)
 {
-    STORAGE_JSON_AT_EXIT json_object *root = storage_json_parse(text, length);
-    json_object *streams = storage_json_member(root, "index", json_type_object);
+    ATL_JSON_AT_EXIT json_object *root = atl_json_parse(text, length);
+    json_object *streams = atl_json_member(root, "index", json_type_object);
     if (streams == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a simplestreams index");
     json_object_object_foreach(streams, key, stream)
     {
-        const char *path = storage_json_text(stream, "path");
+        const char *path = atl_json_text(stream, "path");
         (void)key;
-        if (strcmp(storage_json_text(stream, "datatype"), "image-downloads") != 0 || !is_relative_path(path))
+        if (strcmp(atl_json_text(stream, "datatype"), "image-downloads") != 0 || !is_relative_path(path))
             continue;
         *ret_path = atl_arena_strdup(arena, path);
         return ATL_OK;
@@ -49,7 +49,7 @@ enum atl_code storage_streams_path(const char *text, size_t length, struct atl_a
 static const char *find_release(json_object *product, const char *os, const char *release,
                                 struct atl_arena *arena)
 {
-    char *aliases = atl_arena_strdup(arena, storage_json_text(product, "aliases"));
+    char *aliases = atl_arena_strdup(arena, atl_json_text(product, "aliases"));
     const size_t length = strlen(os);
     for (char *alias = atl_text_item(&aliases, ","); alias != NULL; alias = atl_text_item(&aliases, ","))
         if (!isdigit((unsigned char)release[0]) && strncmp(alias, os, length) == 0 && alias[length] == '/' &&
@@ -60,17 +60,17 @@ static const char *find_release(json_object *product, const char *os, const char
 
 static json_object *find_root(json_object *build)
 {
-    json_object *items = storage_json_member(build, "items", json_type_object);
+    json_object *items = atl_json_member(build, "items", json_type_object);
     if (items == NULL)
         return NULL;
     json_object_object_foreach(items, key, item)
     {
-        const char *sha256 = storage_json_text(item, "sha256");
+        const char *sha256 = atl_json_text(item, "sha256");
         (void)key;
-        if (strcmp(storage_json_text(item, "ftype"), "root.tar.xz") == 0 &&
-            is_relative_path(storage_json_text(item, "path")) && strlen(sha256) == SHA256_DIGITS &&
+        if (strcmp(atl_json_text(item, "ftype"), "root.tar.xz") == 0 &&
+            is_relative_path(atl_json_text(item, "path")) && strlen(sha256) == SHA256_DIGITS &&
             consists_of(sha256, DIGITS "abcdef", SHA256_DIGITS) &&
-            json_object_get_int64(storage_json_member(item, "size", json_type_int)) > 0)
+            json_object_get_int64(atl_json_member(item, "size", json_type_int)) > 0)
             return item;
     }
     return NULL;
@@ -90,7 +90,7 @@ static char *name_version(const char *build, struct atl_arena *arena)
 static bool read_newest_build(json_object *product, Atoll__Image__V1__Template *template,
                               struct atl_arena *arena)
 {
-    json_object *builds = storage_json_member(product, "versions", json_type_object);
+    json_object *builds = atl_json_member(product, "versions", json_type_object);
     json_object *root = NULL;
     const char *newest = "";
     if (builds == NULL)
@@ -106,9 +106,9 @@ static bool read_newest_build(json_object *product, Atoll__Image__V1__Template *
     if (root == NULL)
         return false;
     template->version = name_version(newest, arena);
-    template->path = atl_arena_strdup(arena, storage_json_text(root, "path"));
-    template->sha256 = atl_arena_strdup(arena, storage_json_text(root, "sha256"));
-    template->size_bytes = (uint64_t)json_object_get_int64(storage_json_member(root, "size", json_type_int));
+    template->path = atl_arena_strdup(arena, atl_json_text(root, "path"));
+    template->sha256 = atl_arena_strdup(arena, atl_json_text(root, "sha256"));
+    template->size_bytes = (uint64_t)json_object_get_int64(atl_json_member(root, "size", json_type_int));
     return true;
 }
 
@@ -127,7 +127,7 @@ static Atoll__Image__V1__Template *read_product(const char *key, json_object *pr
         return NULL;
     release = strcmp(release, "current") == 0 ? "" : find_release(product, os, release, arena);
     const bool has_release = release[0] != '\0';
-    const char *title = storage_json_text(product, "os");
+    const char *title = atl_json_text(product, "os");
     if (!consists_of(title, NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ ", WORD_MAX))
         title = os;
     /* Installation scripts look for these words in the names of the files. */
@@ -150,8 +150,8 @@ static int by_name(const void *a, const void *b)
 enum atl_code storage_streams_read(const char *text, size_t length, struct atl_arena *arena,
                                    Atoll__Image__V1__Index **ret_index, struct atl_error *err)
 {
-    STORAGE_JSON_AT_EXIT json_object *root = storage_json_parse(text, length);
-    json_object *products = storage_json_member(root, "products", json_type_object);
+    ATL_JSON_AT_EXIT json_object *root = atl_json_parse(text, length);
+    json_object *products = atl_json_member(root, "products", json_type_object);
     Atoll__Image__V1__Index *index = pb_image_index_new(arena);
     size_t capacity = 0;
     if (products == NULL)

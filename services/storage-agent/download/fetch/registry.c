@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "atoll/image/v1/download.msg.h"
-#include "core/download/json.h"
 #include "core/download/registry.h"
 #include "core/download/url.h"
 #include "download/fetch/fetch.h"
 #include "pure/codec.h"
+#include "pure/json_read.h"
 #include "pure/utf8.h"
 
 enum { TOKEN_MAX = 1 << 20, TAG_PAGE_MAX = 8 << 20, TAGS_MAX = 50000, TAG_PAGES_MAX = 1000, TAG_MAX = 128 };
@@ -73,10 +73,10 @@ static enum atl_code answer_challenge(struct storage_login *login, const char *c
                                             TOKEN_MAX, &text, &response, err);
     if (code != ATL_OK)
         return code;
-    STORAGE_JSON_AT_EXIT json_object *answer = storage_json_parse(text.data, text.length);
-    const char *token = storage_json_text(answer, "token");
+    ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(text.data, text.length);
+    const char *token = atl_json_text(answer, "token");
     if (token[0] == '\0')
-        token = storage_json_text(answer, "access_token");
+        token = atl_json_text(answer, "access_token");
     if (token[0] == '\0')
         return atl_fail(err, ATL_E_IO, NULL, "the token server of the registry sent no token");
     login->authorization = atl_arena_format(&fetch->arena, "Bearer %s", token);
@@ -142,13 +142,13 @@ static const char *next_page(const struct registry *registry, const char *link)
 static enum atl_code add_tags(struct storage_fetch *fetch, const struct atl_buf *text, size_t *capacity,
                               struct atl_error *err)
 {
-    STORAGE_JSON_AT_EXIT json_object *page = storage_json_parse(text->data, text->length);
-    json_object *tags = storage_json_member(page, "tags", json_type_array);
+    ATL_JSON_AT_EXIT json_object *page = atl_json_parse(text->data, text->length);
+    json_object *tags = atl_json_member(page, "tags", json_type_array);
     if (page == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the registry sent a list of tags that is not JSON");
-    if (storage_json_length(tags) > TAGS_MAX - fetch->result.tags->n_tag)
+    if (atl_json_length(tags) > TAGS_MAX - fetch->result.tags->n_tag)
         return atl_fail(err, ATL_E_LIMIT, NULL, "the repository has more than %d tags", TAGS_MAX);
-    for (size_t i = 0; i < storage_json_length(tags); i++) {
+    for (size_t i = 0; i < atl_json_length(tags); i++) {
         const char *tag = json_object_get_string(json_object_array_get_idx(tags, i));
         if (tag != NULL && strlen(tag) <= TAG_MAX && atl_utf8_valid(tag, strlen(tag)))
             pb_image_tags_add_tag(fetch->result.tags, &fetch->arena, capacity,

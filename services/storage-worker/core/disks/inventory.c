@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "core/disks/json.h"
+#include "pure/json_read.h"
 
 enum { TEXTS_MAX = 24, LAYERS_MAX = 16 };
 
@@ -87,8 +87,8 @@ static void add_group_user(const struct reader *reader, Atoll__Disk__V1__Disk *d
 static void add_own_users(const struct reader *reader, Atoll__Disk__V1__Disk *disk, struct json_object *node)
 {
     struct atl_arena *arena = reader->arena;
-    const char *device = worker_json_text(node, "kname", arena);
-    const char *mount = worker_json_text(node, "mountpoint", arena);
+    const char *device = atl_json_trimmed(node, "kname", arena);
+    const char *mount = atl_json_trimmed(node, "mountpoint", arena);
     const struct worker_labels *users = &reader->facts->users;
     for (size_t i = 0; i < users->count; i++)
         if (is_equal(users->items[i].device, device))
@@ -98,7 +98,7 @@ static void add_own_users(const struct reader *reader, Atoll__Disk__V1__Disk *di
                  mount[0] == '/' ? atl_arena_format(arena, "it is mounted at %s", mount)
                                  : "it is swap space");
     disk->mounted = disk->mounted || (mount != NULL && mount[0] == '/');
-    if (is_equal(worker_json_text(node, "fstype", arena), "mpath_member"))
+    if (is_equal(atl_json_trimmed(node, "fstype", arena), "mpath_member"))
         add_user(reader, disk, "it is a path of a multipath device");
     add_group_user(reader, disk, device);
 }
@@ -107,22 +107,22 @@ static void add_content(const struct reader *reader, Atoll__Disk__V1__Disk *disk
                         bool is_top)
 {
     struct atl_arena *arena = reader->arena;
-    const char *name = worker_json_text(node, "name", arena);
-    const char *format = worker_json_text(node, "fstype", arena);
-    const char *label = worker_json_text(node, "label", arena);
+    const char *name = atl_json_trimmed(node, "name", arena);
+    const char *format = atl_json_trimmed(node, "fstype", arena);
+    const char *label = atl_json_trimmed(node, "label", arena);
     if (name == NULL || (is_top && format == NULL) || disk->n_contents > TEXTS_MAX)
         return;
     const char *text =
         atl_arena_format(arena, "%s: %s%s, %" PRId64 " MiB", name, format != NULL ? format : "no file system",
                          label != NULL ? atl_arena_format(arena, " '%s'", label) : "",
-                         worker_json_number(node, "size") / (1 << 20));
+                         atl_json_number(node, "size") / (1 << 20));
     pb_disk_disk_add_contents(disk, arena, NULL, disk->n_contents < TEXTS_MAX ? text : "and more");
 }
 
 static void add_layer_user(const struct reader *reader, Atoll__Disk__V1__Disk *disk, struct json_object *node)
 {
-    const char *type = worker_json_text(node, "type", reader->arena);
-    const char *name = worker_json_text(node, "name", reader->arena);
+    const char *type = atl_json_trimmed(node, "type", reader->arena);
+    const char *name = atl_json_trimmed(node, "name", reader->arena);
     if (type != NULL && name != NULL && !is_equal(type, "part") && !is_equal(type, "lvm"))
         add_user(reader, disk,
                  atl_arena_format(reader->arena, "the %s device %s lies on it",
@@ -139,8 +139,7 @@ static void add_layers(const struct reader *reader, Atoll__Disk__V1__Disk *disk,
     add_own_users(reader, disk, top);
     add_content(reader, disk, top, true);
     for (size_t depth = 1; depth > 0;) {
-        struct json_object *child =
-            worker_json_item(path[depth - 1].node, "children", path[depth - 1].next++);
+        struct json_object *child = atl_json_item(path[depth - 1].node, "children", path[depth - 1].next++);
         if (child == NULL || depth == LAYERS_MAX) {
             depth--;
             continue;
@@ -160,17 +159,17 @@ static const char *judge_use(const struct reader *reader, const Atoll__Disk__V1_
     static const char *const special[] = {"BIOS boot",          "EFI",      "Solaris reserved",
                                           "Microsoft reserved", "Extended", "W95 Ext",
                                           "Linux extended",     "Ceph",     NULL};
-    const char *format = worker_json_text(node, "fstype", reader->arena);
-    const char *kind = worker_json_text(node, "parttypename", reader->arena);
-    struct json_object *first = worker_json_item(node, "children", 0);
+    const char *format = atl_json_trimmed(node, "fstype", reader->arena);
+    const char *kind = atl_json_trimmed(node, "parttypename", reader->arena);
+    struct json_object *first = atl_json_item(node, "children", 0);
     if (is_equal(format, "zfs_member") ||
-        (is_equal(worker_json_text(first, "fstype", reader->arena), "zfs_member") &&
-         worker_json_item(node, "children", 2) == NULL))
+        (is_equal(atl_json_trimmed(first, "fstype", reader->arena), "zfs_member") &&
+         atl_json_item(node, "children", 2) == NULL))
         return "ZFS";
     if (format != NULL)
         return is_equal(format, "LVM2_member") ? "LVM" : format;
     if (first != NULL)
-        return is_equal(worker_json_text(first, "type", reader->arena), "part") ? "partitions"
+        return is_equal(atl_json_trimmed(first, "type", reader->arena), "part") ? "partitions"
                                                                                 : "Device Mapper";
     if (kind != NULL && begins_with_any(kind, special))
         return kind;
@@ -182,16 +181,16 @@ static Atoll__Disk__V1__Disk *add_device(struct reader *reader, struct json_obje
                                          struct json_object *whole)
 {
     Atoll__Disk__V1__Disk *disk = pb_disk_disk_new(reader->arena);
-    disk->devpath = worker_json_text(node, "kname", reader->arena);
+    disk->devpath = atl_json_trimmed(node, "kname", reader->arena);
     disk->by_id_link = find_label(&reader->facts->links, disk->devpath);
-    pb_disk_disk_set_size(disk, (uint64_t)worker_json_number(node, "size"));
-    pb_disk_disk_set_gpt(disk, is_equal(worker_json_text(node, "pttype", reader->arena), "gpt"));
+    pb_disk_disk_set_size(disk, (uint64_t)atl_json_number(node, "size"));
+    pb_disk_disk_set_gpt(disk, is_equal(atl_json_trimmed(node, "pttype", reader->arena), "gpt"));
     pb_disk_disk_set_mounted(disk, false);
     pb_disk_disk_set_osdid(disk, -1);
     if (whole != NULL)
         add_own_users(reader, disk, whole);
     add_layers(reader, disk, node);
-    if (worker_json_number(node, "ro") != 0)
+    if (atl_json_number(node, "ro") != 0)
         add_user(reader, disk, "it is read-only");
     pb_disk_disk_set_used(disk, judge_use(reader, disk, node));
     pb_disk_disk_list_add_entry(reader->disks, reader->arena, &reader->capacity, disk);
@@ -203,15 +202,15 @@ static void describe_hardware(const struct reader *reader, Atoll__Disk__V1__Disk
 {
     static const char *const keys[] = {"model", "serial", "vendor", "wwn"};
     char **fields[] = {&disk->model, &disk->serial, &disk->vendor, &disk->wwn};
-    const char *transport = worker_json_text(node, "tran", reader->arena);
+    const char *transport = atl_json_trimmed(node, "tran", reader->arena);
     for (size_t i = 0; i < ATL_COUNT(keys); i++) {
-        char *text = worker_json_text(node, keys[i], reader->arena);
+        char *text = atl_json_trimmed(node, keys[i], reader->arena);
         *fields[i] = text != NULL ? text : atl_arena_strdup(reader->arena, "unknown");
     }
     if (is_equal(transport, "usb") || is_equal(transport, "nvme"))
         pb_disk_disk_set_type(disk, transport);
     else
-        pb_disk_disk_set_type(disk, worker_json_number(node, "rota") != 0 ? "hdd" : "ssd");
+        pb_disk_disk_set_type(disk, atl_json_number(node, "rota") != 0 ? "hdd" : "ssd");
     pb_disk_disk_set_health(disk, "UNKNOWN");
 }
 
@@ -220,9 +219,9 @@ static bool is_disk(const struct reader *reader, struct json_object *node)
 {
     static const char *const names[] = {"/dev/sd",   "/dev/hd",     "/dev/vd",    "/dev/xvd", "/dev/nvme",
                                         "/dev/pmem", "/dev/mmcblk", "/dev/cciss", NULL};
-    const char *device = worker_json_text(node, "kname", reader->arena);
-    if (device == NULL || worker_json_number(node, "size") <= 0 || strstr(device, "boot") != NULL ||
-        is_equal(worker_json_text(node, "tran", reader->arena), "iscsi"))
+    const char *device = atl_json_trimmed(node, "kname", reader->arena);
+    if (device == NULL || atl_json_number(node, "size") <= 0 || strstr(device, "boot") != NULL ||
+        is_equal(atl_json_trimmed(node, "tran", reader->arena), "iscsi"))
         return false;
     return begins_with_any(device, names) || find_label(&reader->facts->trial_disks, device) != NULL;
 }
@@ -231,13 +230,13 @@ static void add_disk(struct reader *reader, struct json_object *node)
 {
     Atoll__Disk__V1__Disk *disk = add_device(reader, node, NULL);
     struct json_object *child = NULL;
-    bool has_layers = worker_json_get(node, "fstype") != NULL && !is_equal(disk->used, "ZFS");
+    bool has_layers = atl_json_get(node, "fstype") != NULL && !is_equal(disk->used, "ZFS");
     describe_hardware(reader, disk, node);
-    for (size_t i = 0; (child = worker_json_item(node, "children", i)) != NULL; i++)
-        has_layers = has_layers || !is_equal(worker_json_text(child, "type", reader->arena), "part");
-    for (size_t i = 0; (child = worker_json_item(node, "children", i)) != NULL; i++) {
-        if (!is_equal(worker_json_text(child, "type", reader->arena), "part") ||
-            worker_json_text(child, "kname", reader->arena) == NULL)
+    for (size_t i = 0; (child = atl_json_item(node, "children", i)) != NULL; i++)
+        has_layers = has_layers || !is_equal(atl_json_trimmed(child, "type", reader->arena), "part");
+    for (size_t i = 0; (child = atl_json_item(node, "children", i)) != NULL; i++) {
+        if (!is_equal(atl_json_trimmed(child, "type", reader->arena), "part") ||
+            atl_json_trimmed(child, "kname", reader->arena) == NULL)
             continue;
         Atoll__Disk__V1__Disk *part = add_device(reader, child, node);
         part->parent = disk->devpath;
@@ -253,13 +252,13 @@ static void add_disk(struct reader *reader, struct json_object *node)
 enum atl_code worker_disks_read(const struct worker_disk_facts *facts, struct atl_arena *arena,
                                 Atoll__Disk__V1__DiskList *ret_disks, struct atl_error *err)
 {
-    WORKER_JSON_AT_EXIT struct json_object *root = json_tokener_parse(facts->lsblk);
+    ATL_JSON_AT_EXIT struct json_object *root = json_tokener_parse(facts->lsblk);
     struct reader reader = {.facts = facts, .arena = arena, .disks = ret_disks};
     struct json_object *node = NULL;
     *ret_disks = pb_disk_disk_list();
-    if (worker_json_get(root, "blockdevices") == NULL)
+    if (atl_json_get(root, "blockdevices") == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the report of lsblk");
-    for (size_t i = 0; (node = worker_json_item(root, "blockdevices", i)) != NULL; i++)
+    for (size_t i = 0; (node = atl_json_item(root, "blockdevices", i)) != NULL; i++)
         if (is_disk(&reader, node))
             add_disk(&reader, node);
     return ATL_OK;

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/disks/json.h"
 #include "pure/buf.h"
+#include "pure/json_read.h"
 
 enum { LIFE_WARNING = 10, HOT_CELSIUS = 70, ATTRIBUTES_MAX = 256 };
 
@@ -24,8 +24,8 @@ static void set_life(Atoll__Disk__V1__Smart *smart, int64_t left)
 
 static void set_wear(Atoll__Disk__V1__Smart *smart, struct json_object *object, const char *key)
 {
-    const int64_t used = worker_json_number(object, key);
-    if (worker_json_get(object, key) != NULL && used >= 0)
+    const int64_t used = atl_json_number(object, key);
+    if (atl_json_get(object, key) != NULL && used >= 0)
         set_life(smart, used < 100 ? 100 - used : 0);
 }
 
@@ -55,26 +55,26 @@ static void judge_attribute(Atoll__Disk__V1__Smart *smart, const Atoll__Disk__V1
 static const char *text_or(struct json_object *object, const char *key, const char *fallback,
                            struct atl_arena *arena)
 {
-    const char *text = worker_json_text(object, key, arena);
+    const char *text = atl_json_trimmed(object, key, arena);
     return text != NULL ? text : fallback;
 }
 
 static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *table, struct atl_arena *arena)
 {
     struct json_object *row = NULL;
-    for (size_t i = 0; i < ATTRIBUTES_MAX && (row = worker_json_item(table, "table", i)) != NULL; i++) {
+    for (size_t i = 0; i < ATTRIBUTES_MAX && (row = atl_json_item(table, "table", i)) != NULL; i++) {
         Atoll__Disk__V1__SmartAttribute *attribute = pb_disk_smart_attribute_new(arena);
-        const int64_t id = worker_json_number(row, "id");
+        const int64_t id = atl_json_number(row, "id");
         attribute->id = atl_arena_format(arena, "%" PRId64, id);
         pb_disk_smart_attribute_set_name(attribute, text_or(row, "name", "", arena));
         pb_disk_smart_attribute_set_flags(attribute,
-                                          text_or(worker_json_get(row, "flags"), "string", "", arena));
+                                          text_or(atl_json_get(row, "flags"), "string", "", arena));
         pb_disk_smart_attribute_set_fail(attribute, text_or(row, "when_failed", "-", arena));
-        pb_disk_smart_attribute_set_raw(attribute, text_or(worker_json_get(row, "raw"), "string", "", arena));
-        pb_disk_smart_attribute_set_value(attribute, worker_json_number(row, "value"));
+        pb_disk_smart_attribute_set_raw(attribute, text_or(atl_json_get(row, "raw"), "string", "", arena));
+        pb_disk_smart_attribute_set_value(attribute, atl_json_number(row, "value"));
         pb_disk_smart_attribute_set_normalized(attribute, attribute->value);
-        pb_disk_smart_attribute_set_worst(attribute, worker_json_number(row, "worst"));
-        pb_disk_smart_attribute_set_threshold(attribute, worker_json_number(row, "thresh"));
+        pb_disk_smart_attribute_set_worst(attribute, atl_json_number(row, "worst"));
+        pb_disk_smart_attribute_set_threshold(attribute, atl_json_number(row, "thresh"));
         pb_disk_smart_add_attributes(smart, arena, NULL, attribute);
         judge_attribute(smart, attribute, id, arena);
     }
@@ -85,8 +85,7 @@ static char *read_text(struct json_object *root, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct json_object *line = NULL;
-    for (size_t i = 0; (line = worker_json_item(worker_json_get(root, "smartctl"), "output", i)) != NULL;
-         i++) {
+    for (size_t i = 0; (line = atl_json_item(atl_json_get(root, "smartctl"), "output", i)) != NULL; i++) {
         const char *words = json_object_is_type(line, json_type_string) ? json_object_get_string(line) : "";
         if (strncmp(words, "smartctl ", strlen("smartctl ")) != 0 && strstr(words, "Copyright") == NULL &&
             (words[0] != '\0' || text.length > 0))
@@ -97,23 +96,23 @@ static char *read_text(struct json_object *root, struct atl_arena *arena)
 
 Atoll__Disk__V1__Smart *worker_smart_read(const char *report, struct atl_arena *arena)
 {
-    WORKER_JSON_AT_EXIT struct json_object *root = json_tokener_parse(report);
-    struct json_object *status = worker_json_get(root, "smart_status");
-    struct json_object *nvme = worker_json_get(root, "nvme_smart_health_information_log");
+    ATL_JSON_AT_EXIT struct json_object *root = json_tokener_parse(report);
+    struct json_object *status = atl_json_get(root, "smart_status");
+    struct json_object *nvme = atl_json_get(root, "nvme_smart_health_information_log");
     Atoll__Disk__V1__Smart *smart = pb_disk_smart_new(arena);
     pb_disk_smart_set_health(smart, "UNKNOWN");
-    if (worker_json_get(status, "passed") != NULL)
-        pb_disk_smart_set_health(smart, worker_json_number(status, "passed") != 0 ? "PASSED" : "FAILED");
+    if (atl_json_get(status, "passed") != NULL)
+        pb_disk_smart_set_health(smart, atl_json_number(status, "passed") != 0 ? "PASSED" : "FAILED");
     set_wear(smart, nvme, "percentage_used");
     set_wear(smart, root, "scsi_percentage_used_endurance_indicator");
-    read_attributes(smart, worker_json_get(root, "ata_smart_attributes"), arena);
-    warn_of_count(smart, worker_json_number(nvme, "media_errors"), "media errors", arena);
-    warn_of_count(smart, worker_json_number(root, "scsi_grown_defect_list"), "grown defects", arena);
-    if (worker_json_number(nvme, "available_spare") < worker_json_number(nvme, "available_spare_threshold"))
+    read_attributes(smart, atl_json_get(root, "ata_smart_attributes"), arena);
+    warn_of_count(smart, atl_json_number(nvme, "media_errors"), "media errors", arena);
+    warn_of_count(smart, atl_json_number(root, "scsi_grown_defect_list"), "grown defects", arena);
+    if (atl_json_number(nvme, "available_spare") < atl_json_number(nvme, "available_spare_threshold"))
         pb_disk_smart_add_warnings(smart, arena, NULL, "its spare blocks are nearly used up");
     if (smart->has_wearout && smart->wearout <= LIFE_WARNING)
         pb_disk_smart_add_warnings(smart, arena, NULL, "it is nearly worn out");
-    smart->temperature = worker_json_number(worker_json_get(root, "temperature"), "current");
+    smart->temperature = atl_json_number(atl_json_get(root, "temperature"), "current");
     smart->has_temperature = smart->temperature != 0;
     if (smart->temperature >= HOT_CELSIUS)
         warn_of_count(smart, smart->temperature, "degrees Celsius", arena);

@@ -1,0 +1,351 @@
+/* The frame of the tasks that change Ceph; see task.h. */
+#include "ceph/task.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "atoll/ceph/v1/cluster.atl.h"
+#include "atoll/ceph/v1/daemon.atl.h"
+#include "atoll/ceph/v1/job.atl.h"
+#include "atoll/ceph/v1/osd.atl.h"
+#include "atoll/ceph/v1/pool.atl.h"
+#include "core/ceph/safety.h"
+#include "task/wait.h"
+
+enum { LOCK_TTL_MS = 60000, COMMAND_TRIES = 4 };
+#define LOCK_TIMEOUT (30 * ATL_MINUTE)
+#define ACT_TIMEOUT  (2 * ATL_HOUR) /* an installation may take one */
+#define POLL_PERIOD  (500 * ATL_MS)
+
+static const struct storage_ceph_task_kind kinds[] = {
+    {"Cluster.Purge", "cephpurge", NULL, &atl_msg_ceph_v1_ClusterRequest, storage_ceph_purge},
+    {"Cluster.Install", "cephinstall", NULL, &atl_msg_ceph_v1_NodeRequest, storage_ceph_install},
+    {"Cluster.SetFlags", "cephsetflags", NULL, &atl_msg_ceph_v1_SetFlagsRequest, storage_ceph_set_flags},
+    {"Cluster.Setup", "cephsetup", NULL, &atl_msg_ceph_v1_SetupRequest, storage_ceph_setup},
+    {"Daemons.AddMonitor", "cephcreatemon", "monid", &atl_msg_ceph_v1_AddMonitorRequest,
+     storage_ceph_create_monitor},
+    {"Daemons.CreateMonitor", "cephcreatemon", "monid", &atl_msg_ceph_v1_AddMonitorRequest,
+     storage_ceph_create_monitor},
+    {"Daemons.DestroyMonitor", "cephdestroymon", "monid", &atl_msg_ceph_v1_MonitorRequest,
+     storage_ceph_destroy_monitor},
+    {"Daemons.AddManager", "cephcreatemgr", "id", &atl_msg_ceph_v1_AddManagerRequest,
+     storage_ceph_create_manager},
+    {"Daemons.CreateManager", "cephcreatemgr", "id", &atl_msg_ceph_v1_AddManagerRequest,
+     storage_ceph_create_manager},
+    {"Daemons.DestroyManager", "cephdestroymgr", "id", &atl_msg_ceph_v1_ManagerRequest,
+     storage_ceph_destroy_manager},
+    {"Daemons.AddServer", "cephcreatemds", "name", &atl_msg_ceph_v1_AddServerRequest,
+     storage_ceph_create_server},
+    {"Daemons.CreateServer", "cephcreatemds", "name", &atl_msg_ceph_v1_AddServerRequest,
+     storage_ceph_create_server},
+    {"Daemons.DestroyServer", "cephdestroymds", "name", &atl_msg_ceph_v1_DestroyServerRequest,
+     storage_ceph_destroy_server},
+    {"Daemons.Start", "srvstart", "service", &atl_msg_ceph_v1_StopRequest, storage_ceph_switch},
+    {"Daemons.Stop", "srvstop", "service", &atl_msg_ceph_v1_StopRequest, storage_ceph_switch},
+    {"Daemons.Restart", "srvrestart", "service", &atl_msg_ceph_v1_StopRequest, storage_ceph_switch},
+    {"Daemons.RestartAll", "cephbulkrestart", "service-type", &atl_msg_ceph_v1_RestartAllRequest,
+     storage_ceph_restart_all},
+    {"Daemons.RestartOsds", "cephbulkrestart", "service-type", &atl_msg_ceph_v1_RestartOsdsRequest,
+     storage_ceph_restart_osds},
+    {"Osds.Create", "cephcreateosd", "dev", &atl_msg_ceph_v1_CreateOsdRequest, storage_ceph_create_osd},
+    {"Osds.Destroy", "cephdestroyosd", "osdid", &atl_msg_ceph_v1_DestroyOsdRequest, storage_ceph_destroy_osd},
+    {"Osds.Replace", "cephreplaceosd", "osdid", &atl_msg_ceph_v1_ReplaceOsdRequest, storage_ceph_replace_osd},
+    {"Pools.Create", "cephcreatepool", "name", &atl_msg_ceph_v1_CreatePoolRequest, storage_ceph_create_pool},
+    {"Pools.Update", "cephsetpool", "name", &atl_msg_ceph_v1_UpdatePoolRequest, storage_ceph_update_pool},
+    {"Pools.Destroy", "cephdestroypool", "name", &atl_msg_ceph_v1_DestroyPoolRequest,
+     storage_ceph_destroy_pool},
+    {"Pools.AddFileSystem", "cephfscreate", "name", &atl_msg_ceph_v1_AddFileSystemRequest,
+     storage_ceph_create_file_system},
+    {"Pools.CreateFileSystem", "cephfscreate", "name", &atl_msg_ceph_v1_AddFileSystemRequest,
+     storage_ceph_create_file_system},
+    {"Pools.DestroyFileSystem", "cephdestroyfs", "name", &atl_msg_ceph_v1_DestroyFileSystemRequest,
+     storage_ceph_destroy_file_system},
+};
+
+const struct storage_ceph_task_kind *storage_ceph_task_kind(const char *method)
+{
+    for (size_t i = 0; i < ATL_COUNT(kinds); i++)
+        if (storage_ceph_is_method(method, kinds[i].method))
+            return &kinds[i];
+    return NULL;
+}
+
+static enum atl_code fail_stopped(struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped; running it again completes it");
+}
+
+/* --- the tree --- */
+
+static enum atl_code reload(struct storage_ceph_op *op, struct atl_error *err)
+{
+    static const char *const paths[] = {STORAGE_CEPH_CONF, STORAGE_CEPH_KEYRING};
+    struct atl_file files[ATL_COUNT(paths)] = {0};
+    for (size_t i = 0; i < ATL_COUNT(paths); i++) {
+        const enum atl_code code = atl_store_get_wait(op->bus, paths[i], op->arena, &files[i], err);
+        if (code != ATL_OK && code != ATL_E_ABSENT)
+            return code;
+    }
+    op->revision = files[0].revision;
+    storage_ceph_load(&op->ceph, files[0].bytes != NULL ? &files[0] : NULL,
+                      files[1].bytes != NULL ? &files[1] : NULL);
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_read_file(struct storage_ceph_op *op, const char *path, char **ret_text,
+                                     struct atl_error *err)
+{
+    struct atl_file file = {0};
+    const enum atl_code code = atl_store_get_wait(op->bus, path, op->arena, &file, err);
+    *ret_text = code == ATL_OK ? atl_arena_strndup(op->arena, file.bytes, file.size) : NULL;
+    return code == ATL_E_ABSENT ? ATL_OK : code;
+}
+
+enum atl_code storage_ceph_write_file(struct storage_ceph_op *op, const char *path, const char *text,
+                                      struct atl_error *err)
+{
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    struct atl_revision revision;
+    const bool is_conf = strcmp(path, STORAGE_CEPH_CONF) == 0;
+    atl_txn_init(&txn);
+    if (is_conf && op->facts->conf != NULL)
+        atl_txn_compare(&txn, path, op->revision);
+    else if (is_conf)
+        atl_txn_absent(&txn, path);
+    if (text != NULL)
+        atl_txn_put(&txn, path, text, strlen(text));
+    else
+        atl_txn_delete(&txn, path);
+    const enum atl_code code = atl_txn_send_wait(op->bus, &txn, 0, &revision, err);
+    return code != ATL_OK && (code != ATL_E_ABSENT || text != NULL) ? code : reload(op, err);
+}
+
+enum atl_code storage_ceph_lock(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const char *owner = atl_arena_format(op->arena, "storage-agent@%s/%d", op->node, getpid());
+    struct atl_wait wait = atl_task_wait(op->task, LOCK_TIMEOUT, POLL_PERIOD);
+    for (bool has_told = false; !op->lock.held; has_told = true) {
+        const enum atl_code code =
+            atl_treelock_wait(op->bus, "ceph", owner, LOCK_TTL_MS, ATL_SECOND, &op->lock, err);
+        if (code != ATL_OK && (code != ATL_E_CONFLICT || !atl_wait_pause(&wait)))
+            return atl_task_stopped(op->task) ? fail_stopped(err) : code;
+        if (code != ATL_OK && !has_told)
+            atl_task_log(op->task, "waiting for another task that changes Ceph");
+        op->renewed_at = atl_clock_monotonic();
+    }
+    return reload(op, err);
+}
+
+void storage_ceph_unlock(struct storage_ceph_op *op)
+{
+    atl_treelock_release_wait(op->bus, &op->lock);
+}
+
+static enum atl_code keep_lock(struct storage_ceph_op *op, struct atl_error *err)
+{
+    if (!op->lock.held || atl_clock_monotonic() - op->renewed_at < LOCK_TTL_MS * ATL_MS / 6)
+        return ATL_OK;
+    op->renewed_at = atl_clock_monotonic();
+    return atl_treelock_renew_wait(op->bus, &op->lock, err);
+}
+
+/* --- nodes --- */
+
+Atoll__Ceph__V1__Job *storage_ceph_order(const struct storage_ceph_op *op, const char *action,
+                                         const char *kind, const char *name)
+{
+    Atoll__Ceph__V1__Job *job = storage_ceph_new_job(&op->ceph, action);
+    pb_ceph_job_set_kind(job, kind);
+    pb_ceph_job_set_name(job, name);
+    return job;
+}
+
+struct act_op {
+    struct storage_ceph_op *op;
+    bool is_done;
+    bool was_sent;
+    Atoll__Ceph__V1__Report *report;
+    struct atl_error error;
+};
+
+static void on_acted(const struct atl_reply *reply, void *user)
+{
+    struct act_op *act = user;
+    act->is_done = true;
+    act->was_sent = reply->sent;
+    act->error = reply->error;
+    act->error.code = reply->code;
+    if (reply->code == ATL_OK)
+        act->report = storage_ceph_convert(reply->output, &atl_msg_ceph_v1_Report, act->op->arena);
+}
+
+/* The lock must be renewed while the node works. */
+static enum atl_code call_node(struct act_op *act, const char *node, const Atoll__Ceph__V1__Job *job)
+{
+    struct storage_ceph_op *op = act->op;
+    const struct atl_call_options options = {.deadline = ACT_TIMEOUT,
+                                             .node = strcmp(node, op->node) != 0 ? node : NULL,
+                                             .task = atl_task_upid(op->task)};
+    *act = (struct act_op){.op = op};
+    struct atl_call *call =
+        atl_bus_call(op->bus, &atl_rpc_ceph_v1_CephNode_Act, &job->base, &options, on_acted, act);
+    while (!act->is_done) {
+        struct atl_error error = {0};
+        atl_loop_step(atl_task_loop(op->task), POLL_PERIOD);
+        if (act->is_done ||
+            (atl_task_stopped(op->task) ? fail_stopped(&error) : keep_lock(op, &error)) == ATL_OK)
+            continue;
+        if (!act->is_done)
+            atl_call_cancel(call);
+        act->error = error;
+        break;
+    }
+    return act->error.code;
+}
+
+/* The connection of a new task takes a moment, and the worker makes one change at a time. */
+static bool may_retry(const struct act_op *act, const struct atl_wait *connection)
+{
+    if (act->error.code == ATL_E_UNAVAILABLE)
+        return !act->was_sent && !atl_wait_is_over(connection);
+    return act->error.code == ATL_E_CONFLICT && strstr(act->error.text, "has not ended") != NULL;
+}
+
+enum atl_code storage_ceph_act(struct storage_ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                               Atoll__Ceph__V1__Report **ret_report, struct atl_error *err)
+{
+    const struct atl_wait connection =
+        atl_wait_begin(strcmp(node, op->node) == 0 ? ATL_MINUTE : 10 * ATL_SECOND, POLL_PERIOD);
+    struct atl_wait wait = atl_task_wait(op->task, LOCK_TIMEOUT, POLL_PERIOD);
+    struct act_op act = {.op = op};
+    while (call_node(&act, node, job) != ATL_OK)
+        if (!may_retry(&act, &connection) || !atl_wait_pause(&wait))
+            return atl_fail(err, act.error.code, NULL, "%s: %s", node, act.error.text);
+    if (act.report->warning != NULL)
+        atl_task_warn(op->task, "%s: %s", node, act.report->warning);
+    if (ret_report != NULL)
+        *ret_report = act.report;
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_clean(struct storage_ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                                 struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const enum atl_code code = storage_ceph_act(op, node, job, NULL, &cause);
+    if (code != ATL_E_UNAVAILABLE)
+        return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    atl_task_warn(op->task, "%s.%s is still on its node; destroy it again when that is back (%s)", job->kind,
+                  job->name, cause.text);
+    return ATL_OK;
+}
+
+/* --- commands --- */
+
+enum atl_code storage_ceph_do(struct storage_ceph_op *op, Atoll__Ceph__V1__Command *command,
+                              struct atl_error *err)
+{
+    struct atl_wait wait = atl_wait_tries(COMMAND_TRIES, POLL_PERIOD);
+    enum atl_code code = ATL_OK;
+    do {
+        code = keep_lock(op, err);
+        if (code == ATL_OK)
+            code = storage_ceph_run(&op->ceph, command, err);
+    } while ((code == ATL_E_IO || code == ATL_E_UNAVAILABLE) && atl_wait_pause(&wait));
+    return code;
+}
+
+enum atl_code storage_ceph_do_all(struct storage_ceph_op *op, const struct storage_ceph_script *script,
+                                  struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = 0; code == ATL_OK && i < script->count; i++)
+        code = storage_ceph_do(op, script->commands[i], err);
+    return code;
+}
+
+enum atl_code storage_ceph_check_safe(struct storage_ceph_op *op, const char *kind, const char *ids,
+                                      bool destroys, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Command *question = storage_ceph_ask_safety(kind, ids, destroys, op->facts->arena);
+    const Atoll__Ceph__V1__Answer *answer = NULL;
+    const enum atl_code code =
+        question != NULL ? storage_ceph_ask(&op->ceph, question, &answer, err) : ATL_OK;
+    if (answer == NULL || answer->result == 0)
+        return code;
+    return atl_fail(err, ATL_E_STATE, NULL, "it is not safe to %s %s.%s: %s", destroys ? "destroy" : "stop",
+                    kind, ids, answer->message);
+}
+
+/* --- waits --- */
+
+enum atl_code storage_ceph_await(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                                 struct atl_error *err)
+{
+    struct atl_wait wait = atl_task_wait(op->task, goal->timeout, POLL_PERIOD);
+    struct atl_error reason = {0};
+    do {
+        ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+        const enum atl_code code = keep_lock(op, err);
+        if (code != ATL_OK)
+            return code;
+        op->facts->arena = &scratch;
+        const bool is_reached = storage_ceph_learn(&op->ceph, goal->topics, &reason) == ATL_OK &&
+                                goal->is_reached(op, goal, &reason);
+        op->facts->arena = op->arena;
+        op->facts->failure = NULL;
+        if (is_reached)
+            return ATL_OK;
+        wait.period += wait.period < 6 * POLL_PERIOD ? POLL_PERIOD / 8 : 0;
+    } while (atl_wait_pause(&wait));
+    return atl_task_stopped(op->task) ? fail_stopped(err)
+                                      : atl_fail(err, ATL_E_DEADLINE, NULL, "%s", reason.text);
+}
+
+static bool is_at_work(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                       struct atl_error *err)
+{
+    const int64_t incarnation = storage_ceph_incarnation(op->facts, goal->kind, goal->name);
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "%s.%s has not joined Ceph; see /var/log/ceph on its node, and its firewall", goal->kind,
+                   goal->name);
+    return incarnation != 0 && incarnation != goal->incarnation;
+}
+
+enum atl_code storage_ceph_await_daemon(struct storage_ceph_op *op, const char *kind, const char *name,
+                                        int64_t incarnation, atl_ns timeout, struct atl_error *err)
+{
+    const struct storage_ceph_goal goal = {CEPH_FOR_INCARNATION, is_at_work, timeout, kind, name,
+                                           incarnation};
+    return storage_ceph_await(op, &goal, err);
+}
+
+enum atl_code storage_ceph_task(struct atl_task *task, const uint8_t *spec, size_t size,
+                                struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Ceph__V1__Work *work = (const void *)atl_unpack(&atl_msg_ceph_v1_Work, spec, size, &arena);
+    const struct storage_ceph_task_kind *kind = work != NULL ? storage_ceph_task_kind(work->method) : NULL;
+    const void *input =
+        kind != NULL ? atl_unpack(kind->input, work->request.data, work->request.len, &arena) : NULL;
+    if (input == NULL)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    struct storage_ceph_op op = {
+        .task = task,
+        .arena = &arena,
+        .ceph.facts = {.arena = &arena, .hosts = work->hosts, .host_count = work->n_hosts},
+        .facts = &op.ceph.facts,
+        .work = work,
+        .input = input,
+        .node = atl_task_node(task)};
+    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    enum atl_code code = atl_task_bus(task, &op.bus, err);
+    if (code != ATL_OK)
+        return code;
+    code = reload(&op, err);
+    if (code == ATL_OK)
+        code = kind->fn(&op, err);
+    storage_ceph_unlock(&op);
+    storage_ceph_facts_done(op.facts);
+    return code;
+}

@@ -1,0 +1,293 @@
+/* Creates, destroys and replaces OSDs. */
+#include <string.h>
+
+#include "ceph/task.h"
+#include "core/ceph/safety.h"
+#include "task/wait.h"
+
+#define GIB          1073741824.0
+#define REPORT_DELAY (6 * ATL_SECOND) /* the OSDs report their placement groups every five seconds */
+
+static double choose_size(const struct storage_ceph_op *op, const char *setting, double share, double minimum)
+{
+    const uint64_t configured = storage_ceph_osd_size(op->facts, setting);
+    const double gib = configured > 0 ? (double)configured / GIB : share;
+    return gib > minimum ? gib : minimum;
+}
+
+/* Checks the disks, and completes the job with their stable paths and sizes. */
+static enum atl_code check_disks(struct storage_ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                                 uint64_t *ret_bytes, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Job check = *job;
+    Atoll__Ceph__V1__Layout *layout = job->layout;
+    Atoll__Ceph__V1__Report *report = NULL;
+    pb_ceph_job_set_action(&check, "check-osd");
+    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(CONFIG), err);
+    if (code == ATL_OK)
+        code = storage_ceph_act(op, node, &check, &report, err);
+    if (code != ATL_OK)
+        return code;
+    if (report->host == NULL || report->host->n_disks == 0)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "%s has not described the disk", node);
+    const Atoll__Disk__V1__Disk *disk = report->host->disks[0];
+    const double gib = (double)disk->size / GIB;
+    layout->dev = disk->by_id_link != NULL ? disk->by_id_link : disk->devpath;
+    if (layout->db_dev != NULL && !layout->has_db_dev_size)
+        pb_ceph_layout_set_db_dev_size(layout, choose_size(op, "bluestore_block_db_size", gib / 10, 1));
+    if (layout->wal_dev != NULL && !layout->has_wal_dev_size)
+        pb_ceph_layout_set_wal_dev_size(layout, choose_size(op, "bluestore_block_wal_size", gib / 100, 0.5));
+    *ret_bytes = disk->size;
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_add_osds(struct storage_ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                                    Atoll__Ceph__V1__Report **ret_report, struct atl_error *err)
+{
+    uint64_t bytes = 0;
+    const enum atl_code code = check_disks(op, node, job, &bytes, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(op->task, "creating an OSD on %s of %s (%" PRIu64 " MiB, empty)", job->layout->dev, node,
+                 bytes >> 20);
+    return storage_ceph_act(op, node, job, ret_report, err);
+}
+
+enum atl_code storage_ceph_await_osds(struct storage_ceph_op *op, const char *ids, struct atl_error *err)
+{
+    const struct atl_list list = atl_list_from_text(ids, op->arena);
+    for (size_t i = 0; i < list.count; i++) {
+        const enum atl_code code =
+            storage_ceph_await_daemon(op, "osd", list.items[i], 0, STORAGE_CEPH_START_TIMEOUT, err);
+        if (code != ATL_OK)
+            return code;
+        atl_task_log(op->task, "osd.%s is up", list.items[i]);
+    }
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_create_osd(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__CreateOsdRequest *in = op->input;
+    Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "create-osd", NULL, NULL);
+    Atoll__Ceph__V1__Report *report = NULL;
+    job->layout = in->layout;
+    pb_ceph_job_set_count(job, in->osds_per_device);
+    const enum atl_code code = storage_ceph_add_osds(op, op->node, job, &report, err);
+    return code != ATL_OK ? code : storage_ceph_await_osds(op, report->text, err);
+}
+
+enum atl_code storage_ceph_stop_osd(struct storage_ceph_op *op, const char *node, const char *id,
+                                    struct atl_error *err)
+{
+    const enum atl_code code =
+        storage_ceph_act(op, node, storage_ceph_order(op, "stop", "osd", id), NULL, err);
+    if (code == ATL_OK) /* a cluster without quorum cannot be told */
+        (void)!storage_ceph_run(&op->ceph, STORAGE_CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}),
+                                NULL);
+    return code;
+}
+
+/* --- removals. The commands that end in -actual are those of the monitors, which need no manager. --- */
+
+/* Returns NULL if Ceph does not have the OSD. */
+static const Atoll__Ceph__V1__Osd *find_osd(const struct storage_ceph_op *op, uint32_t id)
+{
+    const Atoll__Ceph__V1__OsdList *osds = storage_ceph_list_osds(op->facts);
+    for (size_t i = 0; i < osds->n_entry; i++)
+        if (osds->entry[i]->id == id)
+            return osds->entry[i];
+    return NULL;
+}
+
+/* Another node may have the folder of an earlier OSD with the same id. Returns NULL if no node has it. */
+static const char *node_of(const struct storage_ceph_op *op, const Atoll__Ceph__V1__Osd *osd, const char *id)
+{
+    const Atoll__Ceph__V1__Host *host =
+        storage_ceph_host_of(op->facts, atl_arena_format(op->arena, "osd.%s", id));
+    for (size_t i = 0; osd != NULL && osd->host != NULL && i < op->facts->host_count; i++)
+        if (strcmp(op->facts->hosts[i]->node, osd->host) == 0)
+            return osd->host;
+    return host != NULL ? host->node : NULL;
+}
+
+static enum atl_code check_destroyable(struct storage_ceph_op *op, const Atoll__Ceph__V1__Osd *osd,
+                                       const char *id, bool is_forced, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    if (osd->in)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "%s is in; run 'atoll ceph out %s', and wait until its data has moved", osd->name,
+                        id);
+    if (strcmp(osd->status, "up") == 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s is still running; run 'atoll ceph stop --service %s'",
+                        osd->name, osd->name);
+    if (is_forced || strcmp(osd->status, "destroyed") == 0 ||
+        storage_ceph_check_safe(op, "osd", id, true, &cause) == ATL_OK)
+        return ATL_OK;
+    const char *stuck = storage_ceph_why_stuck(op->facts);
+    if (stuck != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the data of %s has nowhere to go: %s; add an OSD, use 'atoll ceph "
+                        "replace-osd', or give force",
+                        osd->name, stuck);
+    return atl_fail(err, cause.code, NULL, "%s", cause.text);
+}
+
+enum atl_code storage_ceph_destroy_osd(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
+    const char *id = storage_ceph_number(in->osdid, op->arena);
+    enum atl_code code = storage_ceph_lock(op, err);
+    if (code == ATL_OK)
+        code = storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
+    const char *node = node_of(op, osd, id);
+    if (osd == NULL && node == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
+    code = osd != NULL ? check_destroyable(op, osd, id, in->force, err) : ATL_OK;
+    if (code == ATL_OK && osd != NULL)
+        code = STORAGE_CEPH_DO(op, err, "osd purge-actual", {"id", .json = id}, STORAGE_CEPH_SURE);
+    if (code != ATL_OK || node == NULL)
+        return code;
+    Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "destroy-osd", "osd", id);
+    pb_ceph_job_set_wipes(job, in->cleanup);
+    atl_task_log(op->task, "removing osd.%s from %s%s", id, node, in->cleanup ? ", and wiping its disk" : "");
+    return storage_ceph_clean(op, node, job, err);
+}
+
+/* --- replacements. The OSD keeps its id and its place, so only its own data moves. --- */
+
+static enum atl_code inherit_layout(struct storage_ceph_op *op, const char *node, const char *id,
+                                    Atoll__Ceph__V1__Layout *layout, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Report *report = NULL;
+    const enum atl_code code =
+        storage_ceph_act(op, node, storage_ceph_order(op, "describe-osd", "osd", id), &report, err);
+    for (size_t i = 0; code == ATL_OK && i < report->n_volumes; i++) {
+        const Atoll__Ceph__V1__Volume *volume = report->volumes[i];
+        if (!layout->has_encrypted)
+            pb_ceph_layout_set_encrypted(layout, volume->encrypted);
+        if (layout->db_dev == NULL && strcmp(volume->type, "db") == 0) {
+            layout->db_dev = volume->device;
+            pb_ceph_layout_set_db_dev_size(layout, (double)volume->lv_size / GIB);
+        }
+        if (layout->wal_dev == NULL && strcmp(volume->type, "wal") == 0) {
+            layout->wal_dev = volume->device;
+            pb_ceph_layout_set_wal_dev_size(layout, (double)volume->lv_size / GIB);
+        }
+    }
+    return code;
+}
+
+static bool is_down(struct storage_ceph_op *op, const struct storage_ceph_goal *goal, struct atl_error *err)
+{
+    (void)atl_fail(err, ATL_E_STATE, NULL, "osd.%s has not stopped", goal->name);
+    return storage_ceph_incarnation(op->facts, "osd", goal->name) == 0;
+}
+
+static bool is_available(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                         struct atl_error *err)
+{
+    const uint32_t blocked = storage_ceph_count_pgs(op->facts, STORAGE_CEPH_PGS_BLOCKED);
+    if (atl_json_number(storage_ceph_fact(op->facts, CEPH_STATUS, "mgrmap"), "available") == 0) {
+        (void)atl_fail(err, ATL_E_STATE, NULL,
+                       "without a manager, Ceph cannot tell whether other OSDs have all data");
+        return false;
+    }
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "%" PRIu32 " placement groups are not available, so the disk of osd.%s may have "
+                   "their only copy; start the other OSDs first",
+                   blocked, goal->name);
+    return blocked == 0;
+}
+
+/* The old disk is given up only when all data is available without it. */
+static enum atl_code retire(struct storage_ceph_op *op, const char *node, const Atoll__Ceph__V1__Osd *osd,
+                            const char *id, struct atl_error *err)
+{
+    enum atl_code code =
+        strcmp(osd->status, "up") == 0 ? storage_ceph_check_safe(op, "osd", id, false, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = storage_ceph_stop_osd(op, node, id, err);
+    if (code == ATL_OK)
+        code = storage_ceph_await(
+            op, &(const struct storage_ceph_goal){CEPH_TOPIC(OSD_MAP), is_down, ATL_MINUTE, .name = id}, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_pause(op->task, REPORT_DELAY);
+    code = storage_ceph_await(
+        op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_available, ATL_MINUTE, .name = id}, err);
+    return code != ATL_OK
+               ? code
+               : STORAGE_CEPH_DO(op, err, "osd destroy-actual", {"id", .json = id}, STORAGE_CEPH_SURE);
+}
+
+static bool is_recovered(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                         struct atl_error *err)
+{
+    const int64_t all = atl_json_number(storage_ceph_fact(op->facts, CEPH_STATUS, "pgmap"), "num_pgs");
+    const uint32_t busy = storage_ceph_count_pgs(op->facts, "peer,activating,recover,backfill");
+    (void)goal;
+    (void)err;
+    atl_task_progress(op->task, all > 0 ? 1 - (double)busy / (double)all : 1,
+                      "%" PRIu32 " placement groups left", busy);
+    return busy == 0;
+}
+
+static enum atl_code refill(struct storage_ceph_op *op, const char *id, uint64_t bytes, struct atl_error *err)
+{
+    enum atl_code code = STORAGE_CEPH_DO(
+        op, err, "osd crush reweight", {"name", .text = atl_arena_format(op->arena, "osd.%s", id)},
+        {"weight", .json = atl_arena_format(op->arena, "%.5f", (double)bytes / GIB / 1024)});
+    if (code == ATL_OK)
+        code = storage_ceph_await_osds(op, id, err);
+    if (code == ATL_OK)
+        code = STORAGE_CEPH_DO(op, err, "osd in", {"ids", .words = id});
+    storage_ceph_unlock(op);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(op->task, "Ceph copies the data to the new disk; it goes on if this task is stopped");
+    atl_task_pause(op->task, 2 * REPORT_DELAY);
+    code = storage_ceph_await(
+        op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_recovered, .timeout = ATL_NO_TIMEOUT},
+        err);
+    if (code == ATL_OK && storage_ceph_count_pgs(op->facts, STORAGE_CEPH_PGS_DEGRADED) > 0)
+        atl_task_warn(op->task, "some data still lacks copies; see 'atoll ceph health'");
+    return code;
+}
+
+enum atl_code storage_ceph_replace_osd(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__ReplaceOsdRequest *in = op->input;
+    const char *id = storage_ceph_number(in->osdid, op->arena);
+    uint64_t bytes = 0;
+    enum atl_code code = storage_ceph_lock(op, err);
+    if (code == ATL_OK)
+        code = storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err);
+    if (code != ATL_OK)
+        return code;
+    const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
+    const char *node = node_of(op, osd, id);
+    if (osd == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
+    if (node != NULL && strcmp(node, op->node) != 0)
+        return atl_fail(err, ATL_E_INVALID, "node", "osd.%s is on node %s; its new disk must be there too",
+                        id, node);
+    Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "create-osd", NULL, id);
+    Atoll__Ceph__V1__Job *removal = storage_ceph_order(op, "destroy-osd", "osd", id);
+    job->layout = in->layout;
+    pb_ceph_job_set_wipes(removal, true);
+    code = inherit_layout(op, op->node, id, job->layout, err);
+    if (code == ATL_OK)
+        code = check_disks(op, op->node, job, &bytes, err);
+    if (code == ATL_OK && strcmp(osd->status, "destroyed") != 0)
+        code = retire(op, op->node, osd, id, err);
+    if (code == ATL_OK)
+        code = storage_ceph_act(op, op->node, removal, NULL, err);
+    if (code == ATL_OK)
+        code = storage_ceph_add_osds(op, op->node, job, NULL, err);
+    return code != ATL_OK ? code : refill(op, id, bytes, err);
+}

@@ -1,0 +1,273 @@
+/* Creates, changes and destroys pools and file systems, with their storages. */
+#include <string.h>
+
+#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/storage/v1/storage.msg.h"
+#include "ceph/task.h"
+#include "core/ceph/pool_commands.h"
+
+#define GUEST_USER "atoll" /* QEMU gets this key, so it must not be the admin's */
+
+static enum atl_code add_storage(struct storage_ceph_op *op, const char *name, const char *type,
+                                 Atoll__Storage__V1__Config *settings, struct atl_error *err)
+{
+    Atoll__Storage__V1__CreateRequest request = pb_storage_create_request();
+    const struct atl_task_call call = {&atl_rpc_storage_v1_Storage_Create, &request.base, .to_the_end = true,
+                                       .patience = ATL_MINUTE};
+    const ProtobufCMessage *output = NULL;
+    struct atl_error cause = {0};
+    pb_storage_create_request_set_storage(&request, name);
+    pb_storage_create_request_set_type(&request, type);
+    request.config = settings;
+    const enum atl_code code =
+        storage_ceph_act(op, op->node, storage_ceph_order(op, "sync", NULL, NULL), NULL, &cause);
+    if (code != ATL_OK || atl_task_call_at(op->task, &call, op->arena, &output, &cause) != ATL_OK)
+        return atl_fail(err, cause.code, NULL, "Ceph has '%s' now, but its storage was not added: %s", name,
+                        cause.text);
+    atl_task_log(op->task, "added the storage '%s'", name);
+    return ATL_OK;
+}
+
+static enum atl_code remove_storages(struct storage_ceph_op *op, struct atl_error *err)
+{
+    for (size_t i = 0; i < op->work->n_storages; i++) {
+        Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+        const struct atl_task_call call = {&atl_rpc_storage_v1_Storage_Delete, &request.base,
+                                           .to_the_end = true, .patience = ATL_MINUTE};
+        const ProtobufCMessage *output = NULL;
+        request.storage = op->work->storages[i];
+        const enum atl_code code = atl_task_call_at(op->task, &call, op->arena, &output, err);
+        if (code != ATL_OK && code != ATL_E_ABSENT)
+            return code;
+        atl_task_log(op->task, "removed the storage '%s'", request.storage);
+    }
+    return ATL_OK;
+}
+
+/* After a failure. The pool may be missing, and Ceph keeps one that a file system has. */
+static void remove_new_pool(struct storage_ceph_op *op, const char *name, const char *ending)
+{
+    struct storage_ceph_script script = {.arena = op->arena};
+    if (storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
+        storage_ceph_plan_pool_removal(op->facts, atl_arena_format(op->arena, "%s%s", name, ending), false,
+                                       &script, NULL) == ATL_OK)
+        (void)!storage_ceph_do_all(op, &script, NULL);
+}
+
+/* --- pools --- */
+
+static enum atl_code add_pool_storage(struct storage_ceph_op *op,
+                                      const Atoll__Ceph__V1__CreatePoolRequest *in, struct atl_error *err)
+{
+    Atoll__Storage__V1__Config settings = pb_storage_config();
+    const Atoll__Ceph__V1__Answer *answer = NULL;
+    Atoll__Ceph__V1__Command *command =
+        STORAGE_CEPH_COMMAND(op->arena, "auth get-or-create", {"entity", .text = "client." GUEST_USER},
+                             {"caps", .words = "mon,profile rbd,osd,profile rbd,mgr,profile rbd"});
+    enum atl_code code = storage_ceph_do(op, command, err);
+    if (code == ATL_OK)
+        code = storage_ceph_ask(&op->ceph, command, &answer, err);
+    if (code != ATL_OK)
+        return code;
+    settings.keyring = answer->output;
+    settings.pool =
+        in->erasure_coding != NULL ? atl_arena_format(op->arena, "%s-metadata", in->name) : in->name;
+    settings.data_pool = in->erasure_coding != NULL ? atl_arena_format(op->arena, "%s-data", in->name) : NULL;
+    pb_storage_config_set_username(&settings, GUEST_USER);
+    pb_storage_config_set_content(&settings, "images,rootdir");
+    pb_storage_config_set_krbd(&settings, false);
+    return add_storage(op, in->name, "rbd", &settings, err);
+}
+
+static void warn_about_risk(struct storage_ceph_op *op, const Atoll__Ceph__V1__PoolSettings *settings)
+{
+    if (settings != NULL && (settings->min_size == 1 || settings->size == 1))
+        atl_task_warn(op->task, "the pool accepts writes with one copy; the failure of that disk loses them");
+}
+
+enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
+                                    bool resumes, struct atl_error *err)
+{
+    struct storage_ceph_script script = {.arena = op->arena};
+    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
+    if (code == ATL_OK)
+        code = storage_ceph_plan_pool(op->facts, in, resumes, &script, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(op->task, "creating pool '%s'", in->name);
+    code = storage_ceph_do_all(op, &script, err);
+    if (code != ATL_OK && !resumes)
+        remove_new_pool(op, in->name, in->erasure_coding != NULL ? "-data" : "");
+    if (code != ATL_OK && !resumes && in->erasure_coding != NULL)
+        remove_new_pool(op, in->name, "-metadata");
+    if (code != ATL_OK || (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL))
+        return code;
+    return add_pool_storage(op, in, err);
+}
+
+enum atl_code storage_ceph_create_pool(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__CreatePoolRequest *in = op->input;
+    const enum atl_code code = storage_ceph_add_pool(op, in, false, err);
+    if (code == ATL_OK)
+        warn_about_risk(op, in->settings);
+    return code;
+}
+
+enum atl_code storage_ceph_update_pool(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__UpdatePoolRequest *in = op->input;
+    struct storage_ceph_script script = {.arena = op->arena};
+    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
+    if (code == ATL_OK)
+        code = storage_ceph_plan_pool_update(op->facts, in, &script, err);
+    if (code != ATL_OK)
+        return code;
+    warn_about_risk(op, in->settings);
+    return storage_ceph_do_all(op, &script, err);
+}
+
+enum atl_code storage_ceph_destroy_pool(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyPoolRequest *in = op->input;
+    struct storage_ceph_script script = {.arena = op->arena};
+    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
+    if (code == ATL_OK)
+        code = storage_ceph_plan_pool_removal(
+            op->facts, in->name, !in->has_remove_ecprofile || in->remove_ecprofile, &script, err);
+    if (code == ATL_OK)
+        code = storage_ceph_do_all(op, &script, err);
+    return code != ATL_OK ? code : remove_storages(op, err);
+}
+
+enum atl_code storage_ceph_set_flags(struct storage_ceph_op *op, struct atl_error *err)
+{
+    struct storage_ceph_script script = {.arena = op->arena};
+    storage_ceph_plan_flags(op->input, &script);
+    return storage_ceph_do_all(op, &script, err);
+}
+
+/* --- file systems --- */
+
+static const Atoll__Ceph__V1__FileSystem *find_file_system(const struct storage_ceph_op *op, const char *name)
+{
+    const Atoll__Ceph__V1__FileSystems *all = storage_ceph_view_file_systems(op->facts, NULL, NULL);
+    for (size_t i = 0; i < all->n_entry; i++)
+        if (strcmp(all->entry[i]->name, name) == 0)
+            return all->entry[i];
+    return NULL;
+}
+
+/* A NULL fs_name matches each server. */
+static bool has_server(const struct storage_ceph_op *op, const char *states, const char *fs_name)
+{
+    const Atoll__Ceph__V1__DaemonList *servers = storage_ceph_list_daemons(op->facts, "mds");
+    for (size_t i = 0; i < servers->n_entry; i++)
+        if (storage_ceph_has_word(states, servers->entry[i]->state) &&
+            (fs_name == NULL ||
+             (servers->entry[i]->fs_name != NULL && strcmp(servers->entry[i]->fs_name, fs_name) == 0)))
+            return true;
+    return false;
+}
+
+static bool is_served(struct storage_ceph_op *op, const struct storage_ceph_goal *goal, struct atl_error *err)
+{
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "no metadata server has become active for '%s'; see 'atoll ceph health'", goal->name);
+    return has_server(op, "up:active", goal->name);
+}
+
+static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *name, uint32_t pg_num,
+                                      struct storage_ceph_script *script, struct atl_error *err)
+{
+    enum { METADATA_PGS_MIN = 8 };
+    char *const pools[] = {atl_arena_format(op->arena, "%s_data", name),
+                           atl_arena_format(op->arena, "%s_metadata", name)};
+    const struct atl_list sections = storage_ceph_conf_daemons(op->facts->conf, "mds", op->arena);
+    if (find_file_system(op, name) != NULL)
+        return atl_fail(err, ATL_E_EXISTS, "name", "file system '%s' already exists", name);
+    if (!has_server(op, "up:standby", NULL))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "no metadata server is free for a file system; run 'atoll ceph create-mds'");
+    for (size_t i = 0; i < ATL_COUNT(pools); i++) {
+        Atoll__Ceph__V1__CreatePoolRequest pool = pb_ceph_create_pool_request();
+        pool.name = pools[i];
+        pool.settings = pb_ceph_pool_settings_new(op->arena);
+        pb_ceph_pool_settings_set_application(pool.settings, "cephfs");
+        pb_ceph_pool_settings_set_pg_num(pool.settings, i == 0                          ? pg_num
+                                                        : pg_num / 4 > METADATA_PGS_MIN ? pg_num / 4
+                                                                                        : METADATA_PGS_MIN);
+        const enum atl_code code = storage_ceph_plan_pool(op->facts, &pool, false, script, err);
+        if (code != ATL_OK)
+            return code;
+    }
+    STORAGE_CEPH_ADD(script, "fs new", {"fs_name", .text = name}, {"metadata", .text = pools[1]},
+                     {"data", .text = pools[0]});
+    for (size_t i = 0; i < sections.count; i++)
+        if (storage_ceph_conf_get(op->facts->conf, atl_arena_format(op->arena, "mds.%s", sections.items[i]),
+                                  "mds_standby_replay", op->arena) != NULL)
+            STORAGE_CEPH_ADD(script, "fs set", {"fs_name", .text = name},
+                             {"var", .text = "allow_standby_replay"}, {"val", .text = "true"});
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_create_file_system(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__AddFileSystemRequest *in = op->input;
+    const char *name = in->name != NULL ? in->name : "cephfs";
+    struct storage_ceph_script script = {.arena = op->arena};
+    Atoll__Storage__V1__Config settings = pb_storage_config();
+    enum atl_code code = storage_ceph_lock(op, err);
+    if (code == ATL_OK)
+        code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS | CEPH_TOPIC(FS_MAP), err);
+    if (code == ATL_OK)
+        code = plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, err);
+    if (code != ATL_OK)
+        return code;
+    atl_task_log(op->task, "creating the file system '%s' and its two pools", name);
+    code = storage_ceph_do_all(op, &script, err);
+    if (code != ATL_OK) {
+        remove_new_pool(op, name, "_data");
+        remove_new_pool(op, name, "_metadata");
+        return code;
+    }
+    storage_ceph_unlock(op);
+    code = storage_ceph_await(op,
+                              &(const struct storage_ceph_goal){CEPH_TOPIC(FS_MAP), is_served,
+                                                                STORAGE_CEPH_START_TIMEOUT, .name = name},
+                              err);
+    if (code != ATL_OK || !in->add_storage)
+        return code;
+    pb_storage_config_set_fs_name(&settings, name);
+    pb_storage_config_set_content(&settings, "backup,iso,vztmpl");
+    code = add_storage(op, name, "cephfs", &settings, err);
+    if (code == ATL_OK)
+        return code;
+    atl_task_log(op->task, "the kernel cannot mount it, so the storage uses FUSE");
+    pb_storage_config_set_fuse(&settings, true);
+    return add_storage(op, name, "cephfs", &settings, err);
+}
+
+enum atl_code storage_ceph_destroy_file_system(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyFileSystemRequest *in = op->input;
+    struct storage_ceph_script script = {.arena = op->arena};
+    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_FILE_SYSTEMS, err);
+    const Atoll__Ceph__V1__FileSystem *found = find_file_system(op, in->name);
+    if (code != ATL_OK)
+        return code;
+    if (found == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "file system '%s' does not exist", in->name);
+    if (!in->force && has_server(op, "up:active", in->name))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "a metadata server is active for '%s'; stop it, or give force", in->name);
+    STORAGE_CEPH_ADD(&script, "fs fail", {"fs_name", .text = in->name}, STORAGE_CEPH_SURE);
+    STORAGE_CEPH_ADD(&script, "fs rm", {"fs_name", .text = in->name}, STORAGE_CEPH_SURE);
+    for (size_t i = 0; code == ATL_OK && in->remove_pools && i <= found->n_data_pools; i++)
+        code = storage_ceph_plan_pool_removal(
+            op->facts, i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool, true, &script,
+            err);
+    if (code == ATL_OK)
+        code = remove_storages(op, err);
+    return code != ATL_OK ? code : storage_ceph_do_all(op, &script, err);
+}

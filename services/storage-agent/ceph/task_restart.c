@@ -1,0 +1,273 @@
+/* Starts, stops and restarts daemons: those of one node at once, or those of all nodes one after another. */
+#include <string.h>
+
+#include "ceph/task.h"
+#include "core/ceph/safety.h"
+#include "task/wait.h"
+
+#define PROGRESS_FILE                                                                                        \
+    ".state/storage/ceph-restart/"        /* + node: the daemons that an unfinished run has restarted */
+#define REPORT_DELAY     (6 * ATL_SECOND) /* the OSDs report their placement groups every five seconds */
+#define CEPH_FOR_RESTART (CEPH_FOR_INCARNATION | CEPH_FOR_METADATA | CEPH_TOPIC(HEALTH))
+
+static const char *const kinds[] = {"mon", "mgr", "osd", "mds"}; /* the order of an upgrade */
+
+struct daemon {
+    const Atoll__Ceph__V1__Host *host;
+    const char *id; /* "osd.3" */
+    const char *kind;
+    const char *name;
+};
+
+struct daemons {
+    struct daemon *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* `service` is "ceph", "ceph.target", a kind, "osd.target" or one daemon. */
+static bool matches(const char *service, const char *id)
+{
+    if (service == NULL || strncmp(service, "ceph", 4) == 0)
+        return true;
+    return strncmp(service, id, 3) == 0 &&
+           (service[3] == '\0' || strcmp(service + 3, ".target") == 0 || strcmp(service, id) == 0);
+}
+
+static void add_daemons(const struct storage_ceph_op *op, const Atoll__Ceph__V1__Host *host, const char *kind,
+                        const char *service, struct daemons *daemons)
+{
+    for (size_t i = 0; i < host->n_daemons; i++) {
+        const char *id = host->daemons[i];
+        if (strlen(id) < 5 || !matches(kind, id) || !matches(service, id))
+            continue;
+        daemons->items = atl_arena_grow(op->arena, daemons->items, daemons->count, &daemons->capacity,
+                                        sizeof *daemons->items);
+        daemons->items[daemons->count++] = (struct daemon){host, id, kind, id + 4};
+    }
+}
+
+static enum atl_code list_local(struct storage_ceph_op *op, const char *service, struct daemons *ret_daemons,
+                                struct atl_error *err)
+{
+    Atoll__Ceph__V1__Report *report = NULL;
+    const enum atl_code code =
+        storage_ceph_act(op, op->node, storage_ceph_order(op, "sync", NULL, NULL), &report, err);
+    for (size_t i = 0; code == ATL_OK && report->host != NULL && i < ATL_COUNT(kinds); i++)
+        add_daemons(op, report->host, kinds[i], service, ret_daemons);
+    if (code == ATL_OK && ret_daemons->count == 0 && service != NULL && !matches(service, "none"))
+        return atl_fail(err, ATL_E_ABSENT, "service", "node %s has no daemon '%s'", op->node, service);
+    return code;
+}
+
+/* --- the daemons of one node --- */
+
+/* Nothing can get worse in a cluster without quorum, and a restart may be the cure. */
+static enum atl_code check_stoppable(struct storage_ceph_op *op, const struct daemons *daemons,
+                                     struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    if (storage_ceph_learn(&op->ceph, CEPH_FOR_INCARNATION, &cause) != ATL_OK) {
+        atl_task_warn(op->task, "cannot ask Ceph whether this is safe: %s", cause.text);
+        return ATL_OK;
+    }
+    for (size_t k = 0; k < ATL_COUNT(kinds); k++) {
+        struct atl_list names = {0};
+        for (size_t i = 0; i < daemons->count; i++)
+            if (daemons->items[i].kind == kinds[k] &&
+                storage_ceph_incarnation(op->facts, kinds[k], daemons->items[i].name) != 0)
+                atl_list_add(&names, daemons->items[i].name, op->arena);
+        if (names.count > 0 && storage_ceph_check_safe(op, kinds[k], atl_list_to_text(&names, op->arena),
+                                                       false, &cause) != ATL_OK)
+            return atl_fail(err, cause.code, NULL, "%s; give force to do it anyway", cause.text);
+    }
+    return ATL_OK;
+}
+
+enum atl_code storage_ceph_switch(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__StopRequest *in = op->input;
+    const char *verb = atl_task_parts(op->task)->type + strlen("srv");
+    const bool asks = strcmp(verb, "start") != 0 && !in->force;
+    struct daemons daemons = {0};
+    enum atl_code code = list_local(op, in->service, &daemons, err);
+    if (code == ATL_OK && asks)
+        code = storage_ceph_lock(op, err);
+    if (code == ATL_OK && asks)
+        code = check_stoppable(op, &daemons, err);
+    for (size_t i = 0; code == ATL_OK && i < daemons.count; i++) {
+        const struct daemon *daemon = &daemons.items[strcmp(verb, "stop") == 0 ? daemons.count - 1 - i : i];
+        atl_task_log(op->task, "%s %s", verb, daemon->id);
+        if (strcmp(verb, "stop") == 0 && strcmp(daemon->kind, "osd") == 0)
+            code = storage_ceph_stop_osd(op, op->node, daemon->name, err);
+        else
+            code = storage_ceph_act(op, op->node, storage_ceph_order(op, verb, daemon->kind, daemon->name),
+                                    NULL, err);
+    }
+    if (code == ATL_OK && asks) /* the next task must not get an answer from old reports */
+        atl_task_pause(op->task, REPORT_DELAY);
+    return code;
+}
+
+/* --- rolling restarts --- */
+
+struct roll {
+    struct daemons daemons;
+    struct atl_list done;
+    const char *path; /* records `done`; may be NULL */
+    atl_ns timeout;
+    bool is_dry;
+    bool is_forced;
+    bool only_outdated;
+    bool sets_noout;
+};
+
+static bool is_outdated(const struct storage_ceph_op *op, const struct daemon *daemon)
+{
+    const bool is_osd = strcmp(daemon->kind, "osd") == 0;
+    const char *running = NULL;
+    if (is_osd)
+        running = atl_json_text(atl_json_find(op->facts->reports[CEPH_OSD_METADATA], "id", daemon->name),
+                                "ceph_version_short");
+    else
+        running = storage_ceph_find_daemon(op->facts, daemon->kind, daemon->name)->ceph_version_short;
+    return running == NULL || daemon->host->version == NULL || strcmp(running, daemon->host->version) != 0;
+}
+
+static const char *why_skipped(const struct storage_ceph_op *op, const struct roll *roll,
+                               const struct daemon *daemon)
+{
+    if (atl_list_has(&roll->done, daemon->id))
+        return "an earlier run has restarted it";
+    if (storage_ceph_incarnation(op->facts, daemon->kind, daemon->name) == 0)
+        return "it does not run";
+    return roll->only_outdated && !is_outdated(op, daemon) ? "it runs the installed version" : NULL;
+}
+
+static bool is_stoppable(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                         struct atl_error *err)
+{
+    return storage_ceph_check_safe(op, goal->kind, goal->name, false, err) == ATL_OK;
+}
+
+static bool has_caught_up(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
+                          struct atl_error *err)
+{
+    const uint32_t busy = storage_ceph_count_pgs(op->facts, "peering,activating,recover");
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "%" PRIu32 " placement groups have not recovered since osd.%s restarted", busy,
+                   goal->name);
+    return busy == 0;
+}
+
+static enum atl_code set_noout(struct storage_ceph_op *op, const struct daemon *daemon, bool is_set,
+                               struct atl_error *err)
+{
+    return STORAGE_CEPH_DO(op, err, is_set ? "osd set-group" : "osd unset-group", {"flags", .text = "noout"},
+                           {"who", .words = daemon->id});
+}
+
+static enum atl_code restart_one(struct storage_ceph_op *op, const struct roll *roll,
+                                 const struct daemon *daemon, struct atl_error *err)
+{
+    const bool is_osd = strcmp(daemon->kind, "osd") == 0;
+    struct storage_ceph_goal goal = {CEPH_FOR_INCARNATION, is_stoppable, is_osd ? roll->timeout : ATL_MINUTE,
+                                     daemon->kind,         daemon->name, 0};
+    enum atl_code code = storage_ceph_await(op, &goal, err);
+    const int64_t incarnation = storage_ceph_incarnation(op->facts, daemon->kind, daemon->name);
+    if (code == ATL_OK && is_osd && roll->sets_noout)
+        code = set_noout(op, daemon, true, err);
+    if (code != ATL_OK)
+        return code;
+    code = storage_ceph_act(op, daemon->host->node,
+                            storage_ceph_order(op, "restart", daemon->kind, daemon->name), NULL, err);
+    if (code == ATL_OK)
+        code = storage_ceph_await_daemon(op, daemon->kind, daemon->name, incarnation, roll->timeout, err);
+    if (is_osd && roll->sets_noout && set_noout(op, daemon, false, NULL) != ATL_OK)
+        atl_task_warn(op->task, "%s still has the flag noout; run 'atoll ceph noout %s --value 0'",
+                      daemon->id, daemon->id);
+    if (code != ATL_OK || !is_osd)
+        return code;
+    atl_task_pause(op->task, REPORT_DELAY);
+    goal.is_reached = has_caught_up;
+    return storage_ceph_await(op, &goal, err);
+}
+
+/* Leaves only the daemons that need a restart. */
+static void choose_daemons(const struct storage_ceph_op *op, struct roll *roll)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < roll->daemons.count; i++) {
+        const struct daemon daemon = roll->daemons.items[i];
+        const char *reason = why_skipped(op, roll, &daemon);
+        if (reason != NULL)
+            atl_task_log(op->task, "skipping %s: %s", daemon.id, reason);
+        else if (roll->is_dry)
+            atl_task_log(op->task, "would restart %s on %s", daemon.id, daemon.host->node);
+        else
+            roll->daemons.items[count++] = daemon;
+    }
+    roll->daemons.count = count;
+}
+
+static enum atl_code run_roll(struct storage_ceph_op *op, struct roll *roll, struct atl_error *err)
+{
+    enum atl_code code = roll->is_dry ? ATL_OK : storage_ceph_lock(op, err);
+    if (code == ATL_OK)
+        code = storage_ceph_learn(&op->ceph, CEPH_FOR_RESTART, err);
+    if (code == ATL_OK && !roll->is_forced)
+        code = storage_ceph_check_sound(op->facts, err);
+    if (code != ATL_OK)
+        return code;
+    choose_daemons(op, roll);
+    for (size_t i = 0; i < roll->daemons.count; i++) {
+        const struct daemon *daemon = &roll->daemons.items[i];
+        atl_task_log(op->task, "restarting %s on %s", daemon->id, daemon->host->node);
+        atl_task_progress(op->task, (double)i / (double)roll->daemons.count, "%s", daemon->id);
+        code = restart_one(op, roll, daemon, err);
+        atl_list_add(&roll->done, daemon->id, op->arena);
+        if (code == ATL_OK && roll->path != NULL)
+            code = storage_ceph_write_file(op, roll->path, atl_list_to_text(&roll->done, op->arena), err);
+        if (code != ATL_OK)
+            return code;
+    }
+    return roll->path == NULL || roll->is_dry ? ATL_OK : storage_ceph_write_file(op, roll->path, NULL, err);
+}
+
+enum atl_code storage_ceph_restart_all(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__RestartAllRequest *in = op->input;
+    struct roll roll = {.timeout = (in->has_timeout ? in->timeout : 600) * ATL_SECOND,
+                        .is_dry = in->dry_run,
+                        .is_forced = in->force,
+                        .only_outdated = in->only_outdated,
+                        .sets_noout = true};
+    for (size_t i = 0; i < op->facts->host_count; i++) { /* a record may be a minute older than an update */
+        Atoll__Ceph__V1__Report *report = NULL;
+        if (storage_ceph_act(op, op->facts->hosts[i]->node, storage_ceph_order(op, "inspect", NULL, NULL),
+                             &report, NULL) == ATL_OK &&
+            report->host != NULL && report->host->node != NULL)
+            op->facts->hosts[i] = report->host;
+    }
+    for (size_t k = 0; k < ATL_COUNT(kinds); k++)
+        for (size_t i = 0; i < op->facts->host_count; i++)
+            add_daemons(op, op->facts->hosts[i], kinds[k], in->service_type, &roll.daemons);
+    return run_roll(op, &roll, err);
+}
+
+enum atl_code storage_ceph_restart_osds(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__RestartOsdsRequest *in = op->input;
+    struct roll roll = {.path = atl_arena_format(op->arena, PROGRESS_FILE "%s", op->node),
+                        .timeout = (in->has_timeout ? in->timeout : 600) * ATL_SECOND,
+                        .is_dry = in->dry_run,
+                        .is_forced = in->force,
+                        .only_outdated = in->only_outdated,
+                        .sets_noout = !in->has_set_noout || in->set_noout};
+    char *done = NULL;
+    enum atl_code code = list_local(op, "osd", &roll.daemons, err);
+    if (code == ATL_OK && in->resume)
+        code = storage_ceph_read_file(op, roll.path, &done, err);
+    roll.done = atl_list_from_text(done, op->arena);
+    return code != ATL_OK ? code : run_roll(op, &roll, err);
+}

@@ -1,0 +1,196 @@
+/* Carries out the plan of a setup, installs Ceph on a node, and removes it from all. */
+#include <string.h>
+
+#include "ceph/task.h"
+#include "core/ceph/setup.h"
+#include "io/random.h"
+
+struct setup_op {
+    struct storage_ceph_op *op;
+    const Atoll__Ceph__V1__SetupRequest *in;
+    struct atl_list osds; /* the new ones */
+    uint32_t size;
+};
+
+static enum atl_code install_on(struct storage_ceph_op *op, const char *node, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Report *report = NULL;
+    atl_task_log(op->task, "installing the packages on %s; apt logs to /var/log/apt there", node);
+    const enum atl_code code =
+        storage_ceph_act(op, node, storage_ceph_order(op, "install", NULL, NULL), &report, err);
+    if (code == ATL_OK && report->host != NULL && report->host->version != NULL)
+        atl_task_log(op->task, "%s has Ceph %s", node, report->host->version);
+    return code;
+}
+
+enum atl_code storage_ceph_install(struct storage_ceph_op *op, struct atl_error *err)
+{
+    return install_on(op, op->node, err);
+}
+
+static enum atl_code write_conf(const struct setup_op *setup, char *network, struct atl_error *err)
+{
+    struct storage_ceph_op *op = setup->op;
+    Atoll__Ceph__V1__InitRequest request = pb_ceph_init_request();
+    char fsid[ATL_UUID_SIZE];
+    request.network = network;
+    request.cluster_network = setup->in->cluster_network;
+    pb_ceph_init_request_set_size(&request, setup->size);
+    return storage_ceph_write_file(
+        op, STORAGE_CEPH_CONF,
+        storage_ceph_conf_init(op->facts->conf, &request, atl_random_uuid(fsid), op->arena), err);
+}
+
+static enum atl_code add_osd(struct setup_op *setup, const Atoll__Ceph__V1__Step *step, struct atl_error *err)
+{
+    struct storage_ceph_op *op = setup->op;
+    Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "create-osd", NULL, NULL);
+    Atoll__Ceph__V1__Report *report = NULL;
+    job->layout = pb_ceph_layout_new(op->arena);
+    job->layout->dev = step->target;
+    pb_ceph_layout_set_encrypted(job->layout, setup->in->encrypted);
+    const enum atl_code code = storage_ceph_add_osds(op, step->node, job, &report, err);
+    if (code == ATL_OK && report->text != NULL)
+        atl_list_add(&setup->osds, report->text, op->arena);
+    return code;
+}
+
+static enum atl_code await_osds(struct setup_op *setup, struct atl_error *err)
+{
+    const char *ids = atl_list_to_text(&setup->osds, setup->op->arena);
+    setup->osds = (struct atl_list){0};
+    return storage_ceph_await_osds(setup->op, ids, err);
+}
+
+/* With pg_num_min, the autoscaler does not shrink the empty pool only to grow it again. */
+static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_error *err)
+{
+    struct storage_ceph_op *op = setup->op;
+    Atoll__Ceph__V1__CreatePoolRequest request = pb_ceph_create_pool_request();
+    enum atl_code code = await_osds(setup, err);
+    if (code == ATL_OK)
+        code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err);
+    if (code != ATL_OK)
+        return code;
+    const uint32_t pgs = storage_ceph_choose_pgs(
+        atl_json_length(storage_ceph_fact(op->facts, CEPH_OSD_MAP, "osds")), setup->size);
+    request.name = name;
+    request.settings = pb_ceph_pool_settings_new(op->arena);
+    pb_ceph_pool_settings_set_size(request.settings, setup->size);
+    pb_ceph_pool_settings_set_pg_num(request.settings, pgs);
+    pb_ceph_pool_settings_set_pg_num_min(request.settings, pgs);
+    pb_ceph_pool_settings_set_pg_autoscale_mode(request.settings, "on");
+    pb_ceph_create_pool_request_set_add_storages(&request, true);
+    return storage_ceph_add_pool(op, &request, true, err);
+}
+
+/* The worker of an interrupted run may have finished this step since the plan was made. */
+static enum atl_code take_step(struct setup_op *setup, const Atoll__Ceph__V1__Step *step,
+                               struct atl_error *err)
+{
+    struct storage_ceph_op *op = setup->op;
+    if (strcmp(step->action, "install") == 0)
+        return install_on(op, step->node, err);
+    if (strcmp(step->action, "init") == 0)
+        return write_conf(setup, step->target, err);
+    if (strcmp(step->action, "monitor") == 0) {
+        const enum atl_code code = storage_ceph_add_monitor(op, step->node, step->node, step->target, err);
+        return code == ATL_E_EXISTS ? ATL_OK : code;
+    }
+    if (strcmp(step->action, "manager") == 0)
+        return storage_ceph_add_daemon(op, step->node, "mgr", step->node, err);
+    if (strcmp(step->action, "pool") == 0)
+        return add_pool(setup, step->target, err);
+    const enum atl_code code = add_osd(setup, step, err);
+    return code == ATL_E_CONFLICT && strstr(err->text, "of Ceph uses it") != NULL ? ATL_OK : code;
+}
+
+static bool is_ready(struct storage_ceph_op *op, const struct storage_ceph_goal *goal, struct atl_error *err)
+{
+    json_object *pgs = storage_ceph_fact(op->facts, CEPH_STATUS, "pgmap");
+    const size_t pools = atl_json_length(storage_ceph_fact(op->facts, CEPH_OSD_MAP, "pools"));
+    (void)goal;
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   "Ceph is set up, but not all its data is available; see 'atoll ceph health'");
+    return atl_json_number(pgs, "num_pools") >= (int64_t)pools &&
+           storage_ceph_count_pgs(op->facts, STORAGE_CEPH_PGS_BLOCKED) == 0;
+}
+
+enum atl_code storage_ceph_setup(struct storage_ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__Plan *plan = op->work->plan;
+    struct setup_op setup = {.op = op, .in = op->input};
+    setup.size = setup.in->has_size ? setup.in->size : 3;
+    for (size_t i = 0; i < plan->n_steps; i++)
+        atl_task_log(op->task, "%s: %s", plan->steps[i]->done ? "done" : "plan", plan->steps[i]->text);
+    for (size_t i = 0; i < plan->n_warnings; i++)
+        atl_task_log(op->task, "note: %s", plan->warnings[i]);
+    enum atl_code code = storage_ceph_lock(op, err);
+    for (size_t i = 0; code == ATL_OK && i < plan->n_steps; i++) {
+        atl_task_progress(op->task, (double)i / (double)plan->n_steps, "%s", plan->steps[i]->text);
+        code = plan->steps[i]->done ? ATL_OK : take_step(&setup, plan->steps[i], err);
+    }
+    if (code == ATL_OK)
+        code = await_osds(&setup, err);
+    for (size_t i = 0; code == ATL_OK && i < op->facts->host_count; i++)
+        code = storage_ceph_act(op, op->facts->hosts[i]->node, storage_ceph_order(op, "sync", NULL, NULL),
+                                NULL, err);
+    const struct storage_ceph_goal goal = {CEPH_TOPIC(STATUS) | CEPH_TOPIC(OSD_MAP), is_ready,
+                                           .timeout = STORAGE_CEPH_START_TIMEOUT};
+    return code != ATL_OK ? code : storage_ceph_await(op, &goal, err);
+}
+
+/* --- the purge --- */
+
+static enum atl_code inspect_empty(struct storage_ceph_op *op, Atoll__Ceph__V1__Host **host,
+                                   struct atl_error *err)
+{
+    Atoll__Ceph__V1__Report *report = NULL;
+    const enum atl_code code =
+        storage_ceph_act(op, (*host)->node, storage_ceph_order(op, "inspect", NULL, NULL), &report, err);
+    if (code != ATL_OK || report->host == NULL || report->host->node == NULL)
+        return code;
+    *host = report->host;
+    for (size_t i = 0; i < (*host)->n_daemons; i++)
+        if (strncmp((*host)->daemons[i], "osd.", 4) == 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s still has %s; destroy all OSDs first", (*host)->node,
+                            (*host)->daemons[i]);
+    return ATL_OK;
+}
+
+static enum atl_code remove_daemons(struct storage_ceph_op *op, const Atoll__Ceph__V1__Host *host,
+                                    struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (size_t i = host->n_daemons; code == ATL_OK && i > 0; i--) {
+        char *name = atl_arena_strdup(op->arena, host->daemons[i - 1]);
+        const char *kind = strsep(&name, ".");
+        atl_task_log(op->task, "removing %s from %s", host->daemons[i - 1], host->node);
+        code = storage_ceph_act(op, host->node, storage_ceph_order(op, "remove", kind, name), NULL, err);
+    }
+    return code;
+}
+
+enum atl_code storage_ceph_purge(struct storage_ceph_op *op, struct atl_error *err)
+{
+    static const char *const files[] = {STORAGE_CEPH_CONF, STORAGE_CEPH_KEYRING, STORAGE_CEPH_MON_KEYRING};
+    const struct storage_ceph_facts *facts = op->facts;
+    enum atl_code code = storage_ceph_lock(op, err);
+    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++)
+        code = inspect_empty(op, &facts->hosts[i], err);
+    if (code == ATL_OK && storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
+        atl_json_length(storage_ceph_fact(facts, CEPH_OSD_MAP, "osds")) > 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "Ceph still has OSDs; destroy them first");
+    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++)
+        code = remove_daemons(op, facts->hosts[i], err);
+    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(files); i++)
+        code = storage_ceph_write_file(op, files[i], NULL, err);
+    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++) {
+        const char *node = facts->hosts[i]->node;
+        code = storage_ceph_act(op, node, storage_ceph_order(op, "purge", NULL, NULL), NULL, err);
+        if (code == ATL_OK)
+            code = storage_ceph_write_file(op, atl_arena_format(op->arena, STORAGE_CEPH_HOSTS "%s", node),
+                                           NULL, err);
+    }
+    return code;
+}

@@ -1,0 +1,39 @@
+/* Writes the commands that librados sends to Ceph. */
+#ifndef STORAGE_CORE_CEPH_COMMAND_H
+#define STORAGE_CORE_CEPH_COMMAND_H
+
+#include "atoll/ceph/v1/job.msg.h"
+#include "pure/arena.h"
+
+/* An argument without a value is left out. */
+struct storage_ceph_argument {
+    const char *key;
+    const char *text;
+    const char *json;  /* a number or a boolean */
+    const char *words; /* a list, separated by commas */
+};
+
+/* `arguments` ends with a NULL key. Only the manager can answer some commands; the result says so. */
+Atoll__Ceph__V1__Command *storage_ceph_command(struct atl_arena *arena, const char *prefix,
+                                               const struct storage_ceph_argument *arguments);
+#define STORAGE_CEPH_COMMAND(arena, prefix, ...)                                                             \
+    storage_ceph_command(arena, prefix, (const struct storage_ceph_argument[]){__VA_ARGS__, {0}})
+#define STORAGE_CEPH_SURE                                                                                    \
+    {                                                                                                        \
+        "yes_i_really_mean_it", .json = "true"                                                               \
+    }
+
+/* Commands in their order. Begin with {.arena}. */
+struct storage_ceph_script {
+    struct atl_arena *arena;
+    Atoll__Ceph__V1__Command **commands;
+    size_t count;
+    size_t capacity;
+};
+void storage_ceph_script_add(struct storage_ceph_script *script, Atoll__Ceph__V1__Command *command);
+#define STORAGE_CEPH_ADD(script, prefix, ...)                                                                \
+    storage_ceph_script_add(script, STORAGE_CEPH_COMMAND((script)->arena, prefix, __VA_ARGS__))
+
+char *storage_ceph_number(uint64_t number, struct atl_arena *arena);
+
+#endif

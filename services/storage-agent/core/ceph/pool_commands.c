@@ -1,0 +1,217 @@
+/* See pool_commands.h. */
+#include "core/ceph/pool_commands.h"
+
+#include <string.h>
+
+#include "pure/number.h"
+
+enum { ERASURE = 3, DEFAULT_PGS = 128, METADATA_PGS = 32 };
+
+static void set(struct storage_ceph_script *script, const char *pool, const char *name, const char *value)
+{
+    if (value != NULL)
+        STORAGE_CEPH_ADD(script, "osd pool set", {"pool", .text = pool}, {"var", .text = name},
+                         {"val", .text = value}, STORAGE_CEPH_SURE);
+}
+
+static void set_number(struct storage_ceph_script *script, const char *pool, const char *name, bool is_given,
+                       uint64_t value)
+{
+    set(script, pool, name, is_given ? storage_ceph_number(value, script->arena) : NULL);
+}
+
+/* A new size makes Ceph choose min_size anew, and pg_num cannot pass its minimum. */
+static void add_settings(struct storage_ceph_script *script, const char *pool,
+                         const Atoll__Ceph__V1__PoolSettings *settings, bool lowers_minimum)
+{
+    uint64_t target = 0;
+    const bool has_target =
+        settings->target_size != NULL && atl_size_from_text(settings->target_size, &target);
+    set(script, pool, "crush_rule", settings->crush_rule);
+    set_number(script, pool, "size", settings->has_size, settings->size);
+    set_number(script, pool, "min_size", settings->has_min_size, settings->min_size);
+    set_number(script, pool, "pg_num_min", settings->has_pg_num_min && lowers_minimum, settings->pg_num_min);
+    set(script, pool, "pg_autoscale_mode", settings->pg_autoscale_mode);
+    set_number(script, pool, "pg_num", settings->has_pg_num, settings->pg_num);
+    set_number(script, pool, "pg_num_min", settings->has_pg_num_min && !lowers_minimum, settings->pg_num_min);
+    set_number(script, pool, "target_size_bytes", has_target, target);
+    set(script, pool, "target_size_ratio",
+        settings->has_target_size_ratio ? atl_arena_format(script->arena, "%f", settings->target_size_ratio)
+                                        : NULL);
+    if (settings->application != NULL)
+        STORAGE_CEPH_ADD(script, "osd pool application enable", {"pool", .text = pool},
+                         {"app", .text = settings->application});
+}
+
+static enum atl_code check_settings(const struct storage_ceph_facts *facts,
+                                    const Atoll__Ceph__V1__PoolSettings *settings, uint32_t size,
+                                    struct atl_error *err)
+{
+    if (settings->has_min_size && settings->min_size > size)
+        return atl_fail(err, ATL_E_INVALID, "min_size", "min_size: it cannot exceed the size, %" PRIu32,
+                        size);
+    if (settings->has_pg_num && settings->pg_num_min > settings->pg_num)
+        return atl_fail(err, ATL_E_INVALID, "pg_num_min", "pg_num_min: it cannot exceed pg_num");
+    if (settings->crush_rule != NULL &&
+        atl_json_find(facts->reports[CEPH_RULES], "rule_name", settings->crush_rule) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "crush_rule", "crush_rule: rule '%s' does not exist",
+                        settings->crush_rule);
+    return ATL_OK;
+}
+
+static void allow_size(struct storage_ceph_script *script, const Atoll__Ceph__V1__PoolSettings *settings)
+{
+    if (settings->has_size && settings->size == 1)
+        STORAGE_CEPH_ADD(script, "config set", {"who", .text = "mon"},
+                         {"name", .text = "mon_allow_pool_size_one"}, {"value", .text = "true"});
+}
+
+/* --- new pools --- */
+
+static uint32_t default_of(const struct storage_ceph_facts *facts, const char *name, uint32_t otherwise)
+{
+    const char *text = storage_ceph_conf_get(facts->conf, "global", name, facts->arena);
+    uint64_t value = 0;
+    return text != NULL && atl_uint_from_text(text, &value) && value > 0 && value < 100 ? (uint32_t)value
+                                                                                        : otherwise;
+}
+
+static Atoll__Ceph__V1__PoolSettings with_defaults(const struct storage_ceph_facts *facts,
+                                                   const Atoll__Ceph__V1__PoolSettings *given)
+{
+    Atoll__Ceph__V1__PoolSettings settings = given != NULL ? *given : pb_ceph_pool_settings();
+    const uint32_t min_size = default_of(facts, "osd_pool_default_min_size", 2);
+    if (!settings.has_size)
+        pb_ceph_pool_settings_set_size(&settings, default_of(facts, "osd_pool_default_size", 3));
+    if (!settings.has_min_size)
+        pb_ceph_pool_settings_set_min_size(&settings, min_size < settings.size ? min_size : settings.size);
+    if (!settings.has_pg_num)
+        pb_ceph_pool_settings_set_pg_num(&settings, DEFAULT_PGS);
+    if (settings.pg_autoscale_mode == NULL)
+        pb_ceph_pool_settings_set_pg_autoscale_mode(&settings, "warn");
+    if (settings.application == NULL)
+        pb_ceph_pool_settings_set_application(&settings, "rbd");
+    return settings;
+}
+
+/* The command has the mode, because the autoscaler would otherwise shrink the empty pool at once. */
+static void add_pool(struct storage_ceph_script *script, const char *name,
+                     Atoll__Ceph__V1__PoolSettings settings, const char *profile)
+{
+    STORAGE_CEPH_ADD(script, "osd pool create", {"pool", .text = name},
+                     {"pg_num", .json = storage_ceph_number(settings.pg_num, script->arena)},
+                     {"pool_type", .text = profile != NULL ? "erasure" : "replicated"},
+                     {"erasure_code_profile", .text = profile},
+                     {"autoscale_mode", .text = settings.pg_autoscale_mode});
+    settings.has_pg_num = false;
+    add_settings(script, name, &settings, false);
+}
+
+static void add_erasure_pool(struct storage_ceph_script *script, const char *name, const char *own_profile,
+                             const Atoll__Ceph__V1__ErasureCoding *coding,
+                             Atoll__Ceph__V1__PoolSettings settings)
+{
+    const char *words =
+        atl_arena_format(script->arena, "k=%" PRIu32 ",m=%" PRIu32 ",crush-failure-domain=%s%s%s", coding->k,
+                         coding->m, coding->failure_domain != NULL ? coding->failure_domain : "host",
+                         coding->device_class != NULL ? ",crush-device-class=" : "",
+                         coding->device_class != NULL ? coding->device_class : "");
+    if (coding->profile == NULL)
+        STORAGE_CEPH_ADD(script, "osd erasure-code-profile set", {"name", .text = own_profile},
+                         {"profile", .words = words});
+    settings.has_size = settings.has_min_size = false;
+    settings.crush_rule = NULL;
+    add_pool(script, name, settings, coding->profile != NULL ? coding->profile : own_profile);
+    set(script, name, "allow_ec_overwrites", "true");
+}
+
+enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
+                                     const Atoll__Ceph__V1__CreatePoolRequest *request, bool resumes,
+                                     struct storage_ceph_script *script, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__ErasureCoding *coding = request->erasure_coding;
+    Atoll__Ceph__V1__PoolSettings settings = with_defaults(facts, request->settings);
+    const char *const names[] = {
+        atl_arena_format(facts->arena, "%s%s", request->name, coding != NULL ? "-metadata" : ""),
+        atl_arena_format(facts->arena, "%s%s", request->name, coding != NULL ? "-data" : "")};
+    for (size_t i = 0; !resumes && i < ATL_COUNT(names); i++)
+        if (storage_ceph_find_pool(facts, names[i]) != NULL)
+            return atl_fail(err, ATL_E_EXISTS, "name", "pool '%s' already exists", names[i]);
+    const enum atl_code code = check_settings(facts, &settings, settings.size, err);
+    if (code != ATL_OK)
+        return code;
+    allow_size(script, &settings);
+    if (coding != NULL) {
+        add_erasure_pool(script, names[1], atl_arena_format(facts->arena, "pve_ec_%s", request->name), coding,
+                         settings);
+        settings.pg_num = settings.pg_num < METADATA_PGS ? settings.pg_num : METADATA_PGS;
+        settings.has_pg_num_min = settings.has_target_size_ratio = false;
+        settings.target_size = NULL;
+    }
+    add_pool(script, names[0], settings, NULL);
+    return ATL_OK;
+}
+
+/* --- existing pools --- */
+
+/* Forms send all settings. A new size keeps min_size where it can. */
+static void drop_unchanged(json_object *pool, Atoll__Ceph__V1__PoolSettings *settings)
+{
+    const uint32_t old_min_size = (uint32_t)atl_json_number(pool, "min_size");
+    settings->has_size = settings->has_size && settings->size != atl_json_number(pool, "size");
+    settings->has_pg_num = settings->has_pg_num && settings->pg_num != atl_json_number(pool, "pg_num_target");
+    if (settings->has_size && !settings->has_min_size && old_min_size > 1)
+        pb_ceph_pool_settings_set_min_size(settings,
+                                           old_min_size < settings->size ? old_min_size : settings->size);
+}
+
+enum atl_code storage_ceph_plan_pool_update(const struct storage_ceph_facts *facts,
+                                            const Atoll__Ceph__V1__UpdatePoolRequest *request,
+                                            struct storage_ceph_script *script, struct atl_error *err)
+{
+    Atoll__Ceph__V1__PoolSettings settings =
+        request->settings != NULL ? *request->settings : pb_ceph_pool_settings();
+    json_object *pool = storage_ceph_find_pool(facts, request->name);
+    if (pool == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", request->name);
+    const uint32_t old_size = (uint32_t)atl_json_number(pool, "size");
+    drop_unchanged(pool, &settings);
+    if (settings.has_size && atl_json_number(pool, "type") == ERASURE)
+        return atl_fail(err, ATL_E_INVALID, "size", "size: that of an erasure-coded pool cannot change");
+    const enum atl_code code =
+        check_settings(facts, &settings, settings.has_size ? settings.size : old_size, err);
+    if (code != ATL_OK)
+        return code;
+    const uint32_t lacking = storage_ceph_count_pgs(facts, STORAGE_CEPH_PGS_DEGRADED);
+    if (settings.has_size && settings.size < old_size && lacking > 0 && !request->force)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "%" PRIu32
+                        " placement groups lack copies; lower the size after the recovery, or give force",
+                        lacking);
+    allow_size(script, &settings);
+    add_settings(script, request->name, &settings,
+                 settings.pg_num_min <= atl_json_number(pool, "pg_num_target"));
+    return ATL_OK;
+}
+
+/* Ceph removes the rule of an erasure-coded pool with it. */
+enum atl_code storage_ceph_plan_pool_removal(const struct storage_ceph_facts *facts, const char *name,
+                                             bool with_profile, struct storage_ceph_script *script,
+                                             struct atl_error *err)
+{
+    json_object *pool = storage_ceph_find_pool(facts, name);
+    json_object *other = NULL;
+    if (pool == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", name);
+    if (storage_ceph_has_word(".mgr,device_health_metrics", name))
+        return atl_fail(err, ATL_E_INVALID, "name", "pool '%s' belongs to Ceph's managers", name);
+    const char *profile = atl_json_text(pool, "erasure_code_profile");
+    for (size_t i = 0; (other = atl_json_item(facts->reports[CEPH_OSD_MAP], "pools", i)) != NULL; i++)
+        with_profile = with_profile &&
+                       (other == pool || strcmp(atl_json_text(other, "erasure_code_profile"), profile) != 0);
+    STORAGE_CEPH_ADD(script, "osd pool delete", {"pool", .text = name}, {"pool2", .text = name},
+                     {"yes_i_really_really_mean_it", .json = "true"});
+    if (with_profile && atl_json_number(pool, "type") == ERASURE && strcmp(profile, "default") != 0)
+        STORAGE_CEPH_ADD(script, "osd erasure-code-profile rm", {"name", .text = profile});
+    return ATL_OK;
+}

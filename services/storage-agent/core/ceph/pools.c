@@ -1,0 +1,181 @@
+/* Lists pools, rules and file systems; see views.h. */
+#include <string.h>
+
+#include "core/ceph/views.h"
+
+enum { ERASURE = 3 }; /* the type of a pool or a rule */
+
+static json_object *find_by_id(json_object *list, const char *key, json_object *id)
+{
+    return id != NULL ? atl_json_find(list, key, json_object_get_string(id)) : NULL;
+}
+
+static json_object *usage_of(const struct storage_ceph_facts *facts, json_object *pool)
+{
+    json_object *pools = storage_ceph_fact(facts, CEPH_POOL_USAGE, "pools");
+    return atl_json_get(find_by_id(pools, "id", atl_json_get(pool, "pool")), "stats");
+}
+
+static Atoll__Ceph__V1__Pool *describe(const struct storage_ceph_facts *facts, json_object *pool)
+{
+    Atoll__Ceph__V1__Pool *row = pb_ceph_pool_new(facts->arena);
+    json_object *options = atl_json_get(pool, "options");
+    json_object *usage = usage_of(facts, pool);
+    json_object *scaler =
+        atl_json_find(facts->reports[CEPH_AUTOSCALER], "pool_name", atl_json_text(pool, "pool_name"));
+    json_object *rule = find_by_id(facts->reports[CEPH_RULES], "rule_id", atl_json_get(pool, "crush_rule"));
+    row->pool_name = storage_ceph_copy(facts, pool, "pool_name");
+    row->pg_autoscale_mode = storage_ceph_copy(facts, pool, "pg_autoscale_mode");
+    row->crush_rule_name = storage_ceph_copy(facts, rule, "rule_name");
+    row->application_metadata = storage_ceph_json(facts, atl_json_get(pool, "application_metadata"));
+    row->autoscale_status = storage_ceph_json(facts, scaler);
+    pb_ceph_pool_set_pool(row, (uint32_t)atl_json_number(pool, "pool"));
+    pb_ceph_pool_set_type(row, atl_json_number(pool, "type") == ERASURE ? "erasure" : "replicated");
+    pb_ceph_pool_set_size(row, (uint32_t)atl_json_number(pool, "size"));
+    pb_ceph_pool_set_min_size(row, (uint32_t)atl_json_number(pool, "min_size"));
+    pb_ceph_pool_set_pg_num(row, (uint32_t)atl_json_number(pool, "pg_num"));
+    pb_ceph_pool_set_crush_rule(row, (uint32_t)atl_json_number(pool, "crush_rule"));
+    pb_ceph_pool_set_bytes_used(row, (uint64_t)atl_json_number(usage, "bytes_used"));
+    pb_ceph_pool_set_percent_used(row, atl_json_real(usage, "percent_used"));
+    pb_ceph_pool_set_avail(row, (uint64_t)atl_json_number(usage, "max_avail"));
+    if (scaler != NULL)
+        pb_ceph_pool_set_pg_num_final(row, (uint32_t)atl_json_number(scaler, "pg_num_final"));
+    if (atl_json_get(options, "pg_num_min") != NULL)
+        pb_ceph_pool_set_pg_num_min(row, (uint32_t)atl_json_number(options, "pg_num_min"));
+    if (atl_json_get(options, "target_size_bytes") != NULL)
+        pb_ceph_pool_set_target_size(row, (uint64_t)atl_json_number(options, "target_size_bytes"));
+    if (atl_json_get(options, "target_size_ratio") != NULL)
+        pb_ceph_pool_set_target_size_ratio(row, atl_json_real(options, "target_size_ratio"));
+    return row;
+}
+
+void *storage_ceph_view_pools(const struct storage_ceph_facts *facts, const void *input,
+                              struct atl_error *err)
+{
+    Atoll__Ceph__V1__PoolList *list = pb_ceph_pool_list_new(facts->arena);
+    json_object *pools = storage_ceph_fact(facts, CEPH_OSD_MAP, "pools");
+    (void)input;
+    (void)err;
+    for (size_t i = 0, capacity = 0; i < atl_json_length(pools); i++)
+        pb_ceph_pool_list_add_entry(list, facts->arena, &capacity, describe(facts, atl_json_at(pools, i)));
+    return list;
+}
+
+static Atoll__Ceph__V1__PoolSettings *settings_of(const Atoll__Ceph__V1__Pool *row, struct atl_arena *arena)
+{
+    Atoll__Ceph__V1__PoolSettings *settings = pb_ceph_pool_settings_new(arena);
+    pb_ceph_pool_settings_set_size(settings, row->size);
+    pb_ceph_pool_settings_set_min_size(settings, row->min_size);
+    pb_ceph_pool_settings_set_pg_num(settings, row->pg_num);
+    settings->pg_autoscale_mode = row->pg_autoscale_mode;
+    settings->crush_rule = row->crush_rule_name;
+    settings->target_size = row->has_target_size ? storage_ceph_number(row->target_size, arena) : NULL;
+    if (row->has_pg_num_min)
+        pb_ceph_pool_settings_set_pg_num_min(settings, row->pg_num_min);
+    if (row->has_target_size_ratio)
+        pb_ceph_pool_settings_set_target_size_ratio(settings, row->target_size_ratio);
+    return settings;
+}
+
+static void add_flags(json_object *pool, Atoll__Ceph__V1__PoolStatus *status)
+{
+    const char *flags = atl_json_text(pool, "flags_names");
+    pb_ceph_pool_status_set_fast_read(status, atl_json_number(pool, "fast_read") != 0);
+    pb_ceph_pool_status_set_use_gmt_hitset(status, atl_json_number(pool, "use_gmt_hitset") != 0);
+    pb_ceph_pool_status_set_hashpspool(status, storage_ceph_has_word(flags, "hashpspool"));
+    pb_ceph_pool_status_set_nodeep_scrub(status, storage_ceph_has_word(flags, "nodeep-scrub"));
+    pb_ceph_pool_status_set_noscrub(status, storage_ceph_has_word(flags, "noscrub"));
+    pb_ceph_pool_status_set_nodelete(status, storage_ceph_has_word(flags, "nodelete"));
+    pb_ceph_pool_status_set_nopgchange(status, storage_ceph_has_word(flags, "nopgchange"));
+    pb_ceph_pool_status_set_nosizechange(status, storage_ceph_has_word(flags, "nosizechange"));
+    pb_ceph_pool_status_set_write_fadvise_dontneed(status,
+                                                   storage_ceph_has_word(flags, "write_fadvise_dontneed"));
+}
+
+void *storage_ceph_view_pool(const struct storage_ceph_facts *facts, const void *input, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__GetPoolRequest *request = input;
+    struct atl_arena *arena = facts->arena;
+    json_object *pool = storage_ceph_find_pool(facts, request->name);
+    if (pool == NULL) {
+        (void)atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", request->name);
+        return NULL;
+    }
+    const Atoll__Ceph__V1__Pool *row = describe(facts, pool);
+    Atoll__Ceph__V1__PoolStatus *status = pb_ceph_pool_status_new(arena);
+    json_object *uses = atl_json_member(pool, "application_metadata", json_type_object);
+    status->name = row->pool_name;
+    status->settings = settings_of(row, arena);
+    pb_ceph_pool_status_set_id(status, row->pool);
+    pb_ceph_pool_status_set_pgp_num(status, (uint32_t)atl_json_number(pool, "pg_placement_num"));
+    add_flags(pool, status);
+    for (struct lh_entry *at = uses != NULL ? lh_table_head(json_object_get_object(uses)) : NULL; at != NULL;
+         at = lh_entry_next(at))
+        pb_ceph_pool_status_add_application_list(status, arena, NULL,
+                                                 atl_arena_strdup(arena, lh_entry_k(at)));
+    status->settings->application = status->n_application_list > 0 ? status->application_list[0] : NULL;
+    status->statistics = request->verbose ? storage_ceph_json(facts, usage_of(facts, pool)) : NULL;
+    status->autoscale_status = request->verbose ? row->autoscale_status : NULL;
+    return status;
+}
+
+static Atoll__Ceph__V1__Rule *describe_rule(const struct storage_ceph_facts *facts, json_object *rule)
+{
+    Atoll__Ceph__V1__Rule *row = pb_ceph_rule_new(facts->arena);
+    json_object *step = NULL;
+    row->name = storage_ceph_copy(facts, rule, "rule_name");
+    pb_ceph_rule_set_type(row, atl_json_number(rule, "type") == ERASURE ? "erasure" : "replicated");
+    for (size_t i = 0; (step = atl_json_item(rule, "steps", i)) != NULL; i++) {
+        const char *tilde = strchr(atl_json_text(step, "item_name"), '~');
+        if (tilde != NULL)
+            pb_ceph_rule_copy_device_class(row, facts->arena, tilde + 1);
+        if (row->failure_domain == NULL)
+            row->failure_domain = atl_json_trimmed(step, "type", facts->arena);
+    }
+    return row;
+}
+
+void *storage_ceph_view_rules(const struct storage_ceph_facts *facts, const void *input,
+                              struct atl_error *err)
+{
+    Atoll__Ceph__V1__Rules *list = pb_ceph_rules_new(facts->arena);
+    json_object *rules = facts->reports[CEPH_RULES];
+    (void)input;
+    (void)err;
+    for (size_t i = 0, capacity = 0; i < atl_json_length(rules); i++)
+        pb_ceph_rules_add_entry(list, facts->arena, &capacity, describe_rule(facts, atl_json_at(rules, i)));
+    return list;
+}
+
+static Atoll__Ceph__V1__FileSystem *describe_file_system(const struct storage_ceph_facts *facts,
+                                                         json_object *map)
+{
+    Atoll__Ceph__V1__FileSystem *row = pb_ceph_file_system_new(facts->arena);
+    json_object *pools = storage_ceph_fact(facts, CEPH_OSD_MAP, "pools");
+    json_object *id = NULL;
+    row->name = storage_ceph_copy(facts, map, "fs_name");
+    row->metadata_pool =
+        storage_ceph_copy(facts, find_by_id(pools, "pool", atl_json_get(map, "metadata_pool")), "pool_name");
+    pb_ceph_file_system_set_metadata_pool_id(row, (uint32_t)atl_json_number(map, "metadata_pool"));
+    for (size_t i = 0; (id = atl_json_item(map, "data_pools", i)) != NULL; i++) {
+        pb_ceph_file_system_add_data_pool_ids(row, facts->arena, NULL, (uint32_t)json_object_get_int(id));
+        pb_ceph_file_system_add_data_pools(
+            row, facts->arena, NULL, storage_ceph_copy(facts, find_by_id(pools, "pool", id), "pool_name"));
+    }
+    pb_ceph_file_system_set_data_pool(row, row->n_data_pools > 0 ? row->data_pools[0] : "");
+    return row;
+}
+
+void *storage_ceph_view_file_systems(const struct storage_ceph_facts *facts, const void *input,
+                                     struct atl_error *err)
+{
+    Atoll__Ceph__V1__FileSystems *list = pb_ceph_file_systems_new(facts->arena);
+    json_object *all = storage_ceph_fact(facts, CEPH_FS_MAP, "filesystems");
+    (void)input;
+    (void)err;
+    for (size_t i = 0, capacity = 0; i < atl_json_length(all); i++)
+        pb_ceph_file_systems_add_entry(
+            list, facts->arena, &capacity,
+            describe_file_system(facts, atl_json_get(atl_json_at(all, i), "mdsmap")));
+    return list;
+}

@@ -1,0 +1,116 @@
+/* See safety.h. */
+#include "core/ceph/safety.h"
+
+#include <string.h>
+
+#include "core/ceph/views.h"
+
+/* The OSDs that are in. */
+struct space {
+    struct atl_list hosts;
+    double total;
+    double used;
+};
+
+static struct space measure(const Atoll__Ceph__V1__OsdList *osds, const char *host, struct atl_arena *arena)
+{
+    struct space space = {0};
+    for (size_t i = 0; i < osds->n_entry; i++) {
+        const Atoll__Ceph__V1__Osd *osd = osds->entry[i];
+        if (!osd->in || osd->host == NULL || (host != NULL && strcmp(osd->host, host) != 0))
+            continue;
+        atl_list_add(&space.hosts, osd->host, arena);
+        space.total += (double)osd->total_space;
+        space.used += (double)osd->bytes_used;
+    }
+    return space;
+}
+
+static json_object *find_pool_by_size(const struct storage_ceph_facts *facts, bool is_largest)
+{
+    json_object *found = NULL;
+    json_object *pool = NULL;
+    for (size_t i = 0; (pool = atl_json_item(facts->reports[CEPH_OSD_MAP], "pools", i)) != NULL; i++)
+        if (found == NULL || (atl_json_number(pool, "size") > atl_json_number(found, "size")) == is_largest)
+            found = pool;
+    return found;
+}
+
+static bool has_spare_host(const struct storage_ceph_facts *facts, const struct space *space)
+{
+    return (int64_t)space->hosts.count > atl_json_number(find_pool_by_size(facts, false), "size");
+}
+
+double storage_ceph_share_without_host(const struct storage_ceph_facts *facts,
+                                       const Atoll__Ceph__V1__OsdList *osds, const char **ret_host)
+{
+    const struct space all = measure(osds, NULL, facts->arena);
+    double worst = 0;
+    for (size_t i = 0; has_spare_host(facts, &all) && i < all.hosts.count; i++) {
+        const double rest = all.total - measure(osds, all.hosts.items[i], facts->arena).total;
+        if (rest > 0 && all.used / rest > worst) {
+            worst = all.used / rest;
+            *ret_host = all.hosts.items[i];
+        }
+    }
+    return worst;
+}
+
+/* Without a spare host, the copies must stay on their host. */
+enum atl_code storage_ceph_check_out(const struct storage_ceph_facts *facts, uint32_t id,
+                                     struct atl_error *err)
+{
+    const Atoll__Ceph__V1__OsdList *osds = storage_ceph_list_osds(facts);
+    const Atoll__Ceph__V1__Osd *osd = NULL;
+    for (size_t i = 0; i < osds->n_entry; i++)
+        osd = osds->entry[i]->id == id ? osds->entry[i] : osd;
+    if (osd == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%" PRIu32 " does not exist", id);
+    struct space space = measure(osds, NULL, facts->arena);
+    if (!has_spare_host(facts, &space))
+        space = measure(osds, osd->host, facts->arena);
+    const double rest = space.total - (double)osd->total_space;
+    if (!osd->in || rest <= 0 || space.used / rest <= STORAGE_CEPH_NEAR_FULL)
+        return ATL_OK;
+    return atl_fail(
+        err, ATL_E_STATE, NULL,
+        "without %s, the OSDs that take its data would be %.0f %% full; add an OSD first, or give force",
+        osd->name, space.used / rest * 100);
+}
+
+const char *storage_ceph_why_stuck(const struct storage_ceph_facts *facts)
+{
+    const size_t hosts = measure(storage_ceph_list_osds(facts), NULL, facts->arena).hosts.count;
+    json_object *pool = find_pool_by_size(facts, true);
+    if (atl_json_number(pool, "size") <= (int64_t)hosts)
+        return NULL;
+    return atl_arena_format(facts->arena,
+                            "pool '%s' needs %" PRId64 " nodes with OSDs, but only %zu would remain",
+                            atl_json_text(pool, "pool_name"), atl_json_number(pool, "size"), hosts);
+}
+
+enum atl_code storage_ceph_check_sound(const struct storage_ceph_facts *facts, struct atl_error *err)
+{
+    static const char codes[] =
+        "MON_DOWN,MGR_DOWN,OSD_DOWN,PG_DEGRADED,PG_AVAILABILITY,OBJECT_UNFOUND,FS_DEGRADED";
+    json_object *checks = atl_json_member(facts->reports[CEPH_HEALTH], "checks", json_type_object);
+    for (struct lh_entry *at = checks != NULL ? lh_table_head(json_object_get_object(checks)) : NULL;
+         at != NULL; at = lh_entry_next(at))
+        if (storage_ceph_has_word(codes, lh_entry_k(at)) ||
+            strcmp(atl_json_text(lh_entry_v(at), "severity"), "HEALTH_ERR") == 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "Ceph is not healthy: %s; mend that first, or give force",
+                            atl_json_text(atl_json_get(lh_entry_v(at), "summary"), "message"));
+    return ATL_OK;
+}
+
+Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *ids, bool destroys,
+                                                  struct atl_arena *arena)
+{
+    if (strcmp(kind, "mgr") == 0)
+        return NULL;
+    if (destroys && strcmp(kind, "mon") == 0)
+        return STORAGE_CEPH_COMMAND(arena, "mon ok-to-rm", {"id", .text = ids});
+    if (destroys && strcmp(kind, "osd") == 0)
+        return STORAGE_CEPH_COMMAND(arena, "osd safe-to-destroy", {"ids", .words = ids});
+    return STORAGE_CEPH_COMMAND(arena, atl_arena_format(arena, "%s ok-to-stop", kind), {"ids", .words = ids});
+}

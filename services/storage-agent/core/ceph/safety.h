@@ -1,0 +1,31 @@
+/* Decides whether a step leaves enough copies and space, where Ceph has no command that tells. */
+#ifndef STORAGE_CORE_CEPH_SAFETY_H
+#define STORAGE_CORE_CEPH_SAFETY_H
+
+#include "atoll/ceph/v1/osd.pb-c.h"
+#include "core/ceph/facts.h"
+
+#define STORAGE_CEPH_NEAR_FULL 0.85 /* Ceph's default for its warning */
+
+/*
+ * Returns how full the OSDs would be after the recovery from the worst loss of a host. Returns 0 if the
+ * others are too few to take the copies of any pool, because then no data moves.
+ */
+double storage_ceph_share_without_host(const struct storage_ceph_facts *facts,
+                                       const Atoll__Ceph__V1__OsdList *osds, const char **ret_host);
+
+/* Needs CEPH_FOR_OSDS. Errors: ATL_E_ABSENT; ATL_E_STATE the others would become too full. */
+ATL_MUST_CHECK enum atl_code storage_ceph_check_out(const struct storage_ceph_facts *facts, uint32_t id,
+                                                    struct atl_error *err);
+/* Says why the copies on an OSD that is out cannot leave it, or returns NULL. Needs CEPH_FOR_OSDS. */
+const char *storage_ceph_why_stuck(const struct storage_ceph_facts *facts);
+
+/* Needs CEPH_HEALTH. Errors: ATL_E_STATE Ceph has an error, or lacks a daemon or copies. */
+ATL_MUST_CHECK enum atl_code storage_ceph_check_sound(const struct storage_ceph_facts *facts,
+                                                      struct atl_error *err);
+
+/* Returns the question for ids of one kind, which commas separate, or NULL if the step is always safe. */
+Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *ids, bool destroys,
+                                                  struct atl_arena *arena);
+
+#endif

@@ -1,0 +1,131 @@
+/* The decisions about Ceph that a test with three equal nodes does not reach. */
+#include "atl_test.h"
+#include "atoll/disk/v1/disk.msg.h"
+#include "core/ceph/safety.h"
+#include "core/ceph/setup.h"
+#include "core/ceph/views.h"
+#include "pure/buf.h"
+
+#define GIB ((uint64_t)1 << 30)
+
+static void a_change_keeps_what_people_wrote(void **state)
+{
+    static const char conf[] =
+        "# ours\n[global]\n  mon host = [v2:10.0.0.1:3300,v1:10.0.0.1:6789],10.0.0.11 ; two\n\n"
+        "[ mon.a ]\npublic-addr=10.0.0.1\n[osd]\nname = \"a#b\"\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    assert_string_equal(storage_ceph_conf_get(conf, "osd", "name", &arena), "a#b");
+    assert_string_equal(storage_ceph_conf_get(conf, "mon.a", "public addr", &arena), "10.0.0.1");
+    const char *without = storage_ceph_conf_list(conf, "10.0.0.1", false, &arena);
+    assert_string_equal(storage_ceph_conf_set(without, "mon.a", NULL, NULL, &arena),
+                        "# ours\n[global]\n\tmon_host = 10.0.0.11\n\n[osd]\nname = \"a#b\"\n");
+    assert_false(storage_ceph_conf_lists("mon_host = [fd00::1:2]:3300", "fd00::1", &arena));
+    assert_true(storage_ceph_conf_lists("mon_host = [v2:[fd00::1]:3300]", "fd00::1", &arena));
+}
+
+static Atoll__Ceph__V1__Host *make_host(struct atl_arena *arena, int number, uint64_t disk_bytes)
+{
+    Atoll__Ceph__V1__Host *host = pb_ceph_host_new(arena);
+    host->node = atl_arena_format(arena, "n%d", number);
+    host->address = atl_arena_format(arena, "10.0.0.%d", number);
+    pb_ceph_host_add_networks(host, arena, NULL, "10.10.10.1/24");
+    pb_ceph_host_add_networks(host, arena, NULL, atl_arena_format(arena, "%s/24", host->address));
+    for (int i = 0; i < 3; i++) {
+        Atoll__Disk__V1__Disk *disk = pb_disk_disk_new(arena);
+        disk->devpath = atl_arena_format(arena, "/dev/sd%c", 'a' + i);
+        disk->size = disk_bytes;
+        disk->osdid = -1;
+        pb_disk_disk_set_used(disk, i == 0 ? "ext4" : NULL);
+        pb_disk_disk_set_type(disk, i == 2 ? "usb" : "ssd");
+        pb_ceph_host_add_disks(host, arena, NULL, disk);
+    }
+    return host;
+}
+
+static const char *open_steps(const Atoll__Ceph__V1__Plan *plan, const char *action, struct atl_arena *arena)
+{
+    const char *text = "";
+    for (size_t i = 0; i < plan->n_steps; i++)
+        if (!plan->steps[i]->done && strcmp(plan->steps[i]->action, action) == 0)
+            text = atl_arena_format(arena, "%s%s:%s ", text, plan->steps[i]->node, plan->steps[i]->target);
+    return text;
+}
+
+static void the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_first(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Ceph__V1__Host *hosts[] = {make_host(&arena, 1, 1000 * GIB), make_host(&arena, 2, 100 * GIB),
+                                      make_host(&arena, 3, 100 * GIB), make_host(&arena, 4, GIB)};
+    const struct storage_ceph_facts facts = {.arena = &arena,
+                                             .conf = "[mon.n4]\npublic_addr = 10.0.0.4",
+                                             .hosts = hosts,
+                                             .host_count = ATL_COUNT(hosts)};
+    Atoll__Ceph__V1__PlanRequest request = pb_ceph_plan_request();
+    const struct storage_config storages = {0};
+    const struct atl_list silent = {0};
+    (void)state;
+    const Atoll__Ceph__V1__Plan *plan = storage_ceph_plan_setup(&facts, &request, &storages, &silent);
+    assert_int_equal(plan->n_problems, 0);
+    assert_string_equal(open_steps(plan, "monitor", &arena), "n4:10.0.0.4 n1:10.0.0.1 n2:10.0.0.2 ");
+    assert_string_equal(open_steps(plan, "osd", &arena), "n1:/dev/sdb n2:/dev/sdb n3:/dev/sdb ");
+    assert_in_range(plan->usable / GIB, 84, 85);
+    pb_ceph_plan_request_set_disks(&request, "n1:/dev/sda,n2:/dev/sdc,n3:/dev/sdx");
+    plan = storage_ceph_plan_setup(&facts, &request, &storages, &silent);
+    assert_string_equal(open_steps(plan, "osd", &arena), "n2:/dev/sdc ");
+    assert_string_equal(plan->problems[0], "Disk /dev/sda of n1 is not empty.");
+    assert_non_null(strstr(plan->problems[1], "no disk n3:/dev/sdx"));
+}
+
+/* Each host has one OSD of 100 KiB, and the pool has three copies. */
+static void describe_cluster(struct storage_ceph_facts *facts, int hosts, int percent)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_text(&text, "{\"mons\":[1,2,3],\"pools\":[{\"size\":3}],\"osds\":[");
+    for (int i = 0; i < hosts; i++)
+        atl_buf_printf(&text, "%s{\"osd\":%d,\"in\":1}", i > 0 ? "," : "", i);
+    atl_buf_text(&text, "],\"nodes\":[");
+    for (int i = 0; i < hosts; i++)
+        atl_buf_printf(&text,
+                       "%s{\"id\":%d,\"name\":\"n%d\",\"children\":[%d]},"
+                       "{\"id\":%d,\"kb\":100,\"kb_used\":%d,\"utilization\":%d}",
+                       i > 0 ? "," : "", -i - 1, i, i, i, percent, percent);
+    atl_buf_text(&text, "]}");
+    storage_ceph_facts_done(facts);
+    for (size_t i = 0; i < CEPH_TOPICS; i++)
+        facts->reports[i] = json_tokener_parse(text.data);
+}
+
+static const char *summaries(const struct storage_ceph_facts *facts)
+{
+    const Atoll__Ceph__V1__Findings *findings = storage_ceph_view_health(facts, NULL, NULL);
+    const char *text = "";
+    for (size_t i = 0; i < findings->n_entry; i++)
+        text = atl_arena_format(facts->arena, "%s%s;", text, findings->entry[i]->summary);
+    return text;
+}
+
+static void space_is_judged_after_the_loss_of_a_node(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    STORAGE_CEPH_FACTS_AT_EXIT struct storage_ceph_facts facts = {.arena = &arena,
+                                                                  .conf = "mon_host = 10.0.0.1"};
+    (void)state;
+    describe_cluster(&facts, 4, 60);
+    assert_string_equal(summaries(&facts), "");
+    assert_int_equal(storage_ceph_check_out(&facts, 0, NULL), ATL_OK);
+    describe_cluster(&facts, 4, 66);
+    assert_string_equal(summaries(&facts), "without node n0, the OSDs would be 88 % full;");
+    assert_int_equal(storage_ceph_check_out(&facts, 0, NULL), ATL_E_STATE);
+    describe_cluster(&facts, 3, 76);
+    assert_string_equal(summaries(&facts), "osd.2 is 76 % full;");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_change_keeps_what_people_wrote),
+        cmocka_unit_test(the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_first),
+        cmocka_unit_test(space_is_judged_after_the_loss_of_a_node)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,160 @@
+/* Sends commands to the monitors through librados; see node.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ceph/node.h"
+#include "core/keyring.h"
+#include "drivers/ceph.h"
+#include "io/fs.h"
+#include "pure/json_read.h"
+#include "pure/lines.h"
+
+#define CLUSTER_LOG "/var/log/ceph/ceph.log"
+enum { LOG_MAX_BYTES = 4 << 20 };
+
+struct reply {
+    int result;
+    char *output; /* terminated, but it may be binary */
+    size_t size;
+    char *message;
+};
+
+static enum atl_code log_in(struct worker_node *node, struct worker_ceph *ret_ceph, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__Login *login = node->login;
+    if (login->monitors == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "Ceph has no monitor yet");
+    *ret_ceph = (struct worker_ceph){
+        .user = "admin",
+        .monitors = login->monitors,
+        .key = login->keyring != NULL ? worker_keyring_find(login->keyring, "admin", node->arena) : NULL};
+    return worker_ceph_log_in(ret_ceph, err);
+}
+
+static char *take_buffer(char *buffer, size_t size, struct atl_arena *arena)
+{
+    char *copy = atl_arena_alloc(arena, size + 1);
+    if (buffer == NULL)
+        return copy;
+    memcpy(copy, buffer, size);
+    RADOS(buffer_free)(buffer);
+    return copy;
+}
+
+static struct reply send_command(const struct worker_node *node, const struct worker_ceph *ceph,
+                                 const char *json)
+{
+    struct reply reply = {0};
+    size_t message_size = 0;
+    worker_expect(30 * ATL_SECOND);
+    reply.result = RADOS(mon_command)(ceph->cluster, &json, 1, NULL, 0, &reply.output, &reply.size,
+                                      &reply.message, &message_size);
+    reply.output = take_buffer(reply.output, reply.size, node->arena);
+    reply.message = atl_text_trim(take_buffer(reply.message, message_size, node->arena));
+    if (reply.result < 0 && reply.message[0] == '\0')
+        reply.message = atl_arena_strdup(node->arena, strerror(-reply.result));
+    return reply;
+}
+
+/* The monitors hold a command for the manager until there is one. */
+static bool has_manager(const struct worker_node *node, const struct worker_ceph *ceph)
+{
+    const struct reply reply = send_command(node, ceph, "{\"prefix\":\"mgr stat\",\"format\":\"json\"}");
+    ATL_JSON_AT_EXIT json_object *status = atl_json_parse(reply.output, reply.size);
+    return atl_json_number(status, "available") != 0;
+}
+
+enum atl_code worker_node_commands(struct worker_node *node, struct atl_error *err)
+{
+    struct worker_ceph ceph = {0};
+    enum { UNKNOWN, PRESENT, MISSING } manager = UNKNOWN;
+    const enum atl_code code = log_in(node, &ceph, err);
+    for (size_t i = 0; code == ATL_OK && i < node->job->n_commands; i++) {
+        const Atoll__Ceph__V1__Command *command = node->job->commands[i];
+        struct reply reply = {-EHOSTDOWN, .message = atl_arena_strdup(node->arena, "no manager answers")};
+        if (command->needs_manager && manager == UNKNOWN)
+            manager = has_manager(node, &ceph) ? PRESENT : MISSING;
+        if (command->json != NULL && (!command->needs_manager || manager == PRESENT))
+            reply = send_command(node, &ceph, command->json);
+        if (reply.result == -ETIMEDOUT && !command->needs_manager)
+            return worker_ceph_fail(&ceph, reply.result, err);
+        manager = reply.result == -ETIMEDOUT ? MISSING : manager;
+        Atoll__Ceph__V1__Answer *answer = pb_ceph_answer_new(node->arena);
+        pb_ceph_answer_set_result(answer, reply.result);
+        answer->output = reply.output;
+        answer->message = reply.message;
+        pb_ceph_report_add_answers(node->report, node->arena, NULL, answer);
+    }
+    return code;
+}
+
+static enum atl_code require(struct worker_node *node, const char *json, struct reply *ret_reply,
+                             struct atl_error *err)
+{
+    struct worker_ceph ceph = {0};
+    const enum atl_code code = log_in(node, &ceph, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_reply = send_command(node, &ceph, json);
+    if (ret_reply->result == -ETIMEDOUT)
+        return worker_ceph_fail(&ceph, ret_reply->result, err);
+    return ret_reply->result >= 0 ? ATL_OK
+                                  : atl_fail(err, ATL_E_IO, NULL, "Ceph refuses: %s", ret_reply->message);
+}
+
+enum atl_code worker_node_command(struct worker_node *node, const char *json, char **ret_output,
+                                  struct atl_error *err)
+{
+    struct reply reply = {0};
+    const enum atl_code code = require(node, json, &reply, err);
+    if (code == ATL_OK && ret_output != NULL)
+        *ret_output = reply.output;
+    return code;
+}
+
+enum atl_code worker_node_fetch_key(struct worker_node *node, const char *entity, const char *caps,
+                                    const char *path, struct atl_error *err)
+{
+    struct reply reply = {0};
+    const char *json = atl_arena_format(
+        node->arena, "{\"prefix\":\"auth get-or-create\",\"entity\":\"%s\",\"caps\":[%s]}", entity, caps);
+    const enum atl_code code = require(node, json, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    return atl_fs_replace(path, reply.output, reply.size,
+                          &(const struct atl_fs_replace_options){.sync = true}, err);
+}
+
+enum atl_code worker_node_crush(struct worker_node *node, struct atl_error *err)
+{
+    struct reply reply = {0};
+    const char *path =
+        worker_private_path(node->call, "ceph", atl_arena_format(node->arena, "crush-%d", getpid()));
+    enum atl_code code = require(node, "{\"prefix\":\"osd getcrushmap\"}", &reply, err);
+    if (code == ATL_OK)
+        code = atl_fs_replace(path, reply.output, reply.size, NULL, err);
+    if (code == ATL_OK)
+        code = worker_node_run(node, "ceph-base", (const char *const[]){"crushtool", "-d", path, NULL},
+                               &node->report->text, err);
+    (void)unlink(path);
+    return code;
+}
+
+/* Only the node of a monitor has the file. The monitors remember fewer lines. */
+enum atl_code worker_node_log(struct worker_node *node, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = open(CLUSTER_LOG, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const off_t size = fd >= 0 ? lseek(fd, 0, SEEK_END) : 0;
+    if (size <= 0)
+        return worker_node_command(node, "{\"prefix\":\"log last\",\"num\":10000}", &node->report->text, err);
+    const size_t length = size < LOG_MAX_BYTES ? (size_t)size : LOG_MAX_BYTES;
+    char *text = atl_arena_alloc(node->arena, length + 1);
+    if (pread(fd, text, length, size - (off_t)length) < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot read " CLUSTER_LOG ": %s", strerror(errno));
+    for (char *at = text; (at = memchr(at, '\0', length - (size_t)(at - text))) != NULL; at++)
+        *at = ' '; /* left by a power cut */
+    node->report->text = (off_t)length < size ? strchrnul(text, '\n') : text;
+    return ATL_OK;
+}

@@ -1,0 +1,162 @@
+/* Describes this node's part of Ceph, and installs its packages; see node.h. */
+#include <arpa/inet.h>
+#include <glob.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ceph/node.h"
+#include "core/request.h"
+
+#define INSTALL_TIMEOUT ATL_HOUR
+
+static bool is_complete(void)
+{
+    static const char *const programs[] = {"/usr/bin/ceph-mon", "/usr/bin/ceph-mgr", "/usr/bin/ceph-osd",
+                                           "/usr/sbin/ceph-volume",
+                                           "/usr/lib/x86_64-linux-gnu/qemu/block-rbd.so"};
+    for (size_t i = 0; i < ATL_COUNT(programs); i++)
+        if (access(programs[i], F_OK) != 0)
+            return false;
+    return true;
+}
+
+/* The folder of an OSD that has failed to activate is empty. */
+static void list_daemons(struct worker_node *node, Atoll__Ceph__V1__Host *host)
+{
+    static const char *const kinds[] = {"mon", "mgr", "mds", "osd"};
+    for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
+        const char *prefix = worker_node_folder(node, kinds[i], "");
+        glob_t found = {0};
+        (void)glob(atl_arena_format(node->arena, "%s*", prefix), 0, NULL, &found);
+        for (size_t k = 0; k < found.gl_pathc; k++) {
+            const char *name = found.gl_pathv[k] + strlen(prefix);
+            const char *daemon = atl_arena_format(node->arena, "%s.%s", kinds[i], name);
+            if (!worker_name_ok(name))
+                continue;
+            pb_ceph_host_add_daemons(host, node->arena, NULL, daemon);
+            if (worker_node_is_enabled(node, kinds[i], name))
+                pb_ceph_host_add_services(host, node->arena, NULL, daemon);
+        }
+        globfree(&found);
+    }
+}
+
+static const uint8_t *bytes_of(const struct sockaddr *address)
+{
+    if (address->sa_family == AF_INET)
+        return (const void *)&((const struct sockaddr_in *)(const void *)address)->sin_addr;
+    return (const void *)&((const struct sockaddr_in6 *)(const void *)address)->sin6_addr;
+}
+
+static const char *describe_network(const struct ifaddrs *entry, struct atl_arena *arena)
+{
+    char text[INET6_ADDRSTRLEN];
+    const int family =
+        entry->ifa_addr != NULL && entry->ifa_netmask != NULL ? entry->ifa_addr->sa_family : AF_UNSPEC;
+    if ((family != AF_INET && family != AF_INET6) || (entry->ifa_flags & IFF_UP) == 0 ||
+        inet_ntop(family, bytes_of(entry->ifa_addr), text, sizeof text) == NULL ||
+        strncmp(text, "127.", 4) == 0 || strncmp(text, "fe80:", 5) == 0 || strcmp(text, "::1") == 0)
+        return NULL;
+    int bits = 0;
+    for (size_t i = 0; i < (family == AF_INET ? 4U : 16U); i++)
+        bits += __builtin_popcount(bytes_of(entry->ifa_netmask)[i]);
+    return atl_arena_format(arena, "%s/%d", text, bits);
+}
+
+static void list_networks(struct worker_node *node, Atoll__Ceph__V1__Host *host)
+{
+    struct ifaddrs *all = NULL;
+    size_t capacity = 0;
+    if (getifaddrs(&all) != 0)
+        return;
+    for (const struct ifaddrs *entry = all; entry != NULL; entry = entry->ifa_next) {
+        const char *network = describe_network(entry, node->arena);
+        if (network != NULL)
+            pb_ceph_host_add_networks(host, node->arena, &capacity, network);
+    }
+    freeifaddrs(all);
+}
+
+enum atl_code worker_node_inspect(struct worker_node *node, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Host *host = node->report->host;
+    char *version = NULL;
+    (void)err;
+    pb_ceph_host_set_node(host, node->call->node);
+    pb_ceph_host_set_is_complete(host, is_complete());
+    if (worker_node_run(node, "ceph-common", (const char *const[]){"ceph-conf", "--version", NULL}, &version,
+                        NULL) == ATL_OK)
+        worker_ceph_read_version(version, host);
+    host->n_daemons = host->n_services = host->n_networks = 0;
+    list_daemons(node, host);
+    list_networks(node, host);
+    return ATL_OK;
+}
+
+enum atl_code worker_node_survey(struct worker_node *node, struct atl_error *err)
+{
+    const enum atl_code code = worker_disks_survey(&node->disks, err);
+    node->report->host->disks = node->disks.all.entry;
+    node->report->host->n_disks = node->disks.all.n_entry;
+    return code;
+}
+
+/* --- packages --- */
+
+/* Returns "" if apt does not offer the package. */
+static char *find_candidate(struct worker_node *node, const char *package)
+{
+    static const char label[] = "Candidate: ";
+    char *report = NULL;
+    if (worker_node_run(node, "apt", (const char *const[]){"apt-cache", "policy", package, NULL}, &report,
+                        NULL) != ATL_OK ||
+        (report = strstr(report, label)) == NULL || report[strlen(label)] == '(')
+        return atl_arena_strdup(node->arena, "");
+    report += strlen(label);
+    return strsep(&report, "\n");
+}
+
+enum atl_code worker_node_candidate(struct worker_node *node, struct atl_error *err)
+{
+    (void)err;
+    node->report->text = find_candidate(node, "ceph-mon");
+    return ATL_OK;
+}
+
+/* Debian 12 has ceph-volume in the package ceph-osd. */
+enum atl_code worker_node_install(struct worker_node *node, struct atl_error *err)
+{
+    static const char *const env[] = {"DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", NULL};
+    static const char *const update[] = {"apt-get", "update", "--quiet", NULL};
+    struct worker_tool tool = {.argv = update, .package = "apt", .timeout = INSTALL_TIMEOUT, .env = env};
+    struct atl_error cause = {0};
+    if (is_complete() && access("/usr/bin/ceph-mds", F_OK) == 0)
+        return ATL_OK;
+    if (worker_run(node->call, &tool, NULL, &cause) != ATL_OK)
+        node->report->warning =
+            atl_arena_format(node->arena, "cannot update the lists of packages: %s", cause.text);
+    const char *const install[] = {"apt-get",
+                                   "install",
+                                   "--yes",
+                                   "--quiet",
+                                   "--no-install-recommends",
+                                   "--no-upgrade",
+                                   "--no-remove",
+                                   "-o",
+                                   "DPkg::Lock::Timeout=300",
+                                   "ceph-common",
+                                   "ceph-mon",
+                                   "ceph-mgr",
+                                   "ceph-osd",
+                                   "ceph-mds",
+                                   "ceph-fuse",
+                                   "cryptsetup-bin",
+                                   "lvm2",
+                                   "qemu-block-extra",
+                                   find_candidate(node, "ceph-volume")[0] != '\0' ? "ceph-volume" : NULL,
+                                   NULL};
+    tool.argv = install;
+    return worker_run(node->call, &tool, NULL, err);
+}

@@ -1,0 +1,230 @@
+/* Creates and destroys OSDs with ceph-volume; see node.h. */
+#include <glob.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "ceph/node.h"
+#include "io/fs.h"
+
+#define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
+enum { WORDS_MAX = 24 };
+
+/* It has no time limit, because discarding a disk can take long. */
+static enum atl_code run_ceph_volume(struct worker_node *node, const char *const *argv, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const struct worker_tool tool = {.argv = argv, .package = "ceph-osd or ceph-volume"};
+    if (worker_run(node->call, &tool, NULL, &cause) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_IO, NULL, "ceph-volume failed: %s; see /var/log/ceph/ceph-volume.log",
+                    cause.text);
+}
+
+/* Lists the volumes of this cluster; with `id`, only those of that OSD. */
+static enum atl_code list_volumes(struct worker_node *node, const char *id, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Report all = pb_ceph_report();
+    const enum atl_code code = worker_disks_ceph_volumes(&node->disks, &all, err);
+    node->report->volumes = all.volumes;
+    node->report->n_volumes = 0;
+    for (size_t i = 0; i < all.n_volumes; i++)
+        if (node->login->fsid != NULL && strcmp(all.volumes[i]->fsid, node->login->fsid) == 0 &&
+            (id == NULL || all.volumes[i]->osdid == strtoul(id, NULL, 10)))
+            all.volumes[node->report->n_volumes++] = all.volumes[i];
+    return code;
+}
+
+/* --- new OSDs --- */
+
+/* True if the disk already has a volume group of ceph-volume, in which the OSD can get a volume. */
+static bool is_shared(const struct worker_node *node, const char *path)
+{
+    const Atoll__Disk__V1__Disk *disk = worker_disks_at(&node->disks, path);
+    const Atoll__Disk__V1__Groups *groups = node->disks.groups;
+    for (size_t i = 0; disk != NULL && i < groups->n_children; i++)
+        if (strncmp(groups->children[i]->name, "ceph-", strlen("ceph-")) == 0 &&
+            worker_disks_at(&node->disks, groups->children[i]->children[0]->name) == disk)
+            return true;
+    return false;
+}
+
+enum atl_code worker_node_check_osd(struct worker_node *node, struct atl_error *err)
+{
+    Atoll__Ceph__V1__Layout *layout = node->job->layout;
+    Atoll__Disk__V1__Job *claim = node->disks.job;
+    const bool has_volumes = layout->db_dev != NULL || layout->wal_dev != NULL;
+    if (!worker_node_has_systemd() && (has_volumes || layout->encrypted || node->job->count > 1))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "db_dev, wal_dev, encrypted and osds-per-device need a node with systemd");
+    if (has_volumes && node->job->count > 1)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "osds-per-device cannot be combined with db_dev or wal_dev");
+    enum atl_code code = has_volumes ? worker_disks_survey(&node->disks, err) : ATL_OK;
+    if (code != ATL_OK)
+        return code;
+    pb_disk_job_add_devices(claim, node->arena, NULL, layout->dev);
+    if (layout->db_dev != NULL && !is_shared(node, layout->db_dev))
+        pb_disk_job_add_devices(claim, node->arena, NULL, layout->db_dev);
+    if (layout->wal_dev != NULL && !is_shared(node, layout->wal_dev) &&
+        (layout->db_dev == NULL || strcmp(layout->db_dev, layout->wal_dev) != 0))
+        pb_disk_job_add_devices(claim, node->arena, NULL, layout->wal_dev);
+    code = worker_disks_claim(&node->disks, err);
+    layout->dev = claim->devices[0];
+    node->report->host->disks = node->disks.report->disks;
+    node->report->host->n_disks = node->disks.report->n_disks;
+    return code;
+}
+
+struct words {
+    const char *items[WORDS_MAX];
+    size_t count;
+};
+
+static void add_option(struct words *words, const char *option, const char *value)
+{
+    if (value == NULL)
+        return;
+    words->items[words->count++] = option;
+    words->items[words->count++] = value;
+}
+
+/* ceph-volume does not recognise every disk behind a link. */
+static const char *device_of(const struct worker_node *node, const char *path)
+{
+    const Atoll__Disk__V1__Disk *disk = path != NULL ? worker_disks_at(&node->disks, path) : NULL;
+    return disk != NULL ? disk->devpath : NULL;
+}
+
+static const char *size_of(const struct worker_node *node, bool is_given, double gib)
+{
+    return is_given ? atl_arena_format(node->arena, "%.0fM", gib * 1024) : NULL;
+}
+
+static enum atl_code create_volumes(struct worker_node *node, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__Layout *layout = node->job->layout;
+    const bool is_batch = node->job->count > 1;
+    struct words words = {{"ceph-volume", "lvm", is_batch ? "batch" : "create"}, 3};
+    if (layout->encrypted)
+        words.items[words.count++] = "--dmcrypt";
+    add_option(&words, "--crush-device-class", layout->crush_device_class);
+    add_option(&words, "--osd-id", node->job->name);
+    add_option(&words, "--osds-per-device",
+               is_batch ? atl_arena_format(node->arena, "%" PRIu32, node->job->count) : NULL);
+    add_option(&words, "--block.db", device_of(node, layout->db_dev));
+    add_option(&words, "--block.db-size", size_of(node, layout->has_db_dev_size, layout->db_dev_size));
+    add_option(&words, "--block.wal", device_of(node, layout->wal_dev));
+    add_option(&words, "--block.wal-size", size_of(node, layout->has_wal_dev_size, layout->wal_dev_size));
+    add_option(&words, is_batch ? "--yes" : "--data", device_of(node, layout->dev));
+    enum atl_code code =
+        WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP);
+    if (code == ATL_OK)
+        code = worker_node_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
+                                     BOOTSTRAP "/ceph.keyring", err);
+    if (code == ATL_OK)
+        code = WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
+                               "ceph-osd.target");
+    return code != ATL_OK ? code : run_ceph_volume(node, words.items, err);
+}
+
+static enum atl_code name_new_osds(struct worker_node *node, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf ids = {0};
+    const enum atl_code code = list_volumes(node, NULL, err);
+    for (size_t i = 0; i < node->report->n_volumes; i++)
+        if (worker_disks_at(&node->disks, node->report->volumes[i]->device) == node->disks.report->disks[0])
+            atl_buf_printf(&ids, ",%" PRIu32, node->report->volumes[i]->osdid);
+    node->report->text = atl_arena_strdup(node->arena, ids.length > 0 ? ids.data + 1 : "");
+    return code;
+}
+
+enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error *err)
+{
+    enum atl_code code = worker_node_check_osd(node, err);
+    for (size_t i = 0; code == ATL_OK && i < node->disks.job->n_devices; i++) /* they may have an empty GPT */
+        code = WORKER_NODE_RUN(node, err, "util-linux", "wipefs", "--all", node->disks.job->devices[i]);
+    if (code != ATL_OK)
+        return code;
+    worker_disks_settle(&node->disks);
+    if (!worker_node_has_systemd())
+        return worker_node_create_direct_osd(node, err);
+    code = create_volumes(node, err);
+    return code != ATL_OK ? code : name_new_osds(node, err);
+}
+
+/* --- existing OSDs --- */
+
+/* A disk that has failed cannot be wiped. Another cluster's OSD on this node may have the same id. */
+static void release_volumes(struct worker_node *node)
+{
+    const Atoll__Ceph__V1__Volume *volume = node->report->volumes[0];
+    const char *const zap[] = {
+        "ceph-volume", "lvm", "zap", "--osd-fsid", volume->osd_uuid, node->job->wipes ? "--destroy" : NULL,
+        NULL};
+    struct atl_error cause = {0};
+    if (run_ceph_volume(node, zap, &cause) != ATL_OK)
+        node->report->warning = atl_arena_strdup(node->arena, cause.text);
+}
+
+static void disable_activation(struct worker_node *node)
+{
+    glob_t found = {0};
+    (void)glob(atl_arena_format(node->arena,
+                                "/etc/systemd/system/multi-user.target.wants/ceph-volume@lvm-%s-*",
+                                node->job->name),
+               0, NULL, &found);
+    const char *uuid = node->report->n_volumes > 0 ? node->report->volumes[0]->osd_uuid : "";
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        if (strstr(found.gl_pathv[i], uuid) != NULL)
+            (void)unlink(found.gl_pathv[i]); /* otherwise the unit fails at the next boot */
+    globfree(&found);
+}
+
+enum atl_code worker_node_destroy_osd(struct worker_node *node, struct atl_error *err)
+{
+    const char *folder = worker_node_folder(node, "osd", node->job->name);
+    ATL_FREE_AT_EXIT char *disk = realpath(atl_arena_format(node->arena, "%s/block", folder), NULL);
+    struct atl_error cause = {0};
+    enum atl_code code = list_volumes(node, node->job->name, err);
+    if (code == ATL_OK)
+        code = worker_node_control(node, "disable", "osd", node->job->name, err);
+    if (code != ATL_OK)
+        return code;
+    if (worker_node_has_systemd())
+        disable_activation(node);
+    if (node->report->n_volumes > 0)
+        release_volumes(node);
+    (void)umount2(folder, UMOUNT_NOFOLLOW); /* removing the folder fails if it stays mounted */
+    code = worker_node_remove(node, err);
+    if (code != ATL_OK || worker_node_has_systemd() || disk == NULL)
+        return code;
+    (void)!chown(disk, 0, (gid_t)-1); /* the next boot does it otherwise */
+    pb_disk_job_add_devices(node->disks.job, node->arena, NULL, atl_arena_strdup(node->arena, disk));
+    if (node->job->wipes && worker_disks_wipe(&node->disks, &cause) != ATL_OK)
+        node->report->warning = atl_arena_format(node->arena, "cannot wipe the disk: %s", cause.text);
+    return ATL_OK;
+}
+
+static void find_process(struct worker_node *node)
+{
+    const char *option = atl_arena_format(node->arena, "^[^ ]*ceph-osd .*--id %s( |$)", node->job->name);
+    char *output = NULL;
+    if (worker_node_run(node, "procps", (const char *const[]){"pgrep", "--oldest", "--full", option, NULL},
+                        &output, NULL) != ATL_OK)
+        return;
+    pb_ceph_report_set_pid(node->report, strtol(output, NULL, 10));
+    const char *pages =
+        strchr(worker_read_attribute(
+                   node->call, atl_arena_format(node->arena, "/proc/%" PRId64, node->report->pid), "statm"),
+               ' ');
+    if (pages != NULL)
+        pb_ceph_report_set_memory_bytes(node->report, strtoull(pages, NULL, 10) * (uint64_t)getpagesize());
+}
+
+enum atl_code worker_node_describe_osd(struct worker_node *node, struct atl_error *err)
+{
+    find_process(node);
+    return list_volumes(node, node->job->name, err);
+}

@@ -1,0 +1,130 @@
+/* Starts and stops Ceph's daemons; see node.h. */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ceph/node.h"
+#include "io/fs.h"
+#include "io/process.h"
+#include "io/wait.h"
+
+#define RUNSV_TIMEOUT (30 * ATL_SECOND)
+
+bool worker_node_has_systemd(void)
+{
+    char name[32];
+    (void)atl_fs_read_text("/proc/1/comm", name, sizeof name, NULL, NULL); /* or it is empty */
+    return strcmp(name, "systemd\n") == 0;
+}
+
+/* --- systemd --- */
+
+static enum atl_code control_unit(struct worker_node *node, const char *verb, const char *kind,
+                                  const char *name, struct atl_error *err)
+{
+    const char *unit = atl_arena_format(node->arena, "ceph-%s@%s.service", kind, name);
+    if (strcmp(verb, "disable") == 0) {
+        (void)!WORKER_NODE_RUN(node, NULL, "systemd", "systemctl", "disable", "--runtime",
+                               unit); /* ceph-volume's link */
+        return WORKER_NODE_RUN(node, err, "systemd", "systemctl", "disable", "--now", unit);
+    }
+    /* Ceph's units allow three starts in half an hour. This fails for a unit that is not loaded. */
+    (void)!WORKER_NODE_RUN(node, NULL, "systemd", "systemctl", "reset-failed", unit);
+    if (strcmp(verb, "enable") != 0)
+        return WORKER_NODE_RUN(node, err, "systemd", "systemctl", verb, unit);
+    return WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
+                           atl_arena_format(node->arena, "ceph-%s.target", kind), unit);
+}
+
+/* --- runsv. Its folder is in RUN, so the first request after a boot enables each daemon again. --- */
+
+static char *service_of(const struct worker_node *node, const char *kind, const char *name)
+{
+    return worker_private_path(node->call, "ceph", atl_arena_format(node->arena, "%s.%s", kind, name));
+}
+
+static bool is_supervised(const struct worker_node *node, const char *service)
+{
+    ATL_CLOSE_AT_EXIT int fd =
+        open(atl_arena_format(node->arena, "%s/supervise/ok", service), O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0;
+}
+
+static enum atl_code write_script(struct worker_node *node, const char *kind, const char *name,
+                                  struct atl_error *err)
+{
+    const char *service = service_of(node, kind, name);
+    const char *script = atl_arena_format(
+        node->arena,
+        "#!/bin/sh\nulimit -n \"$(ulimit -H -n)\"\ninstall -d -o ceph -g ceph -m 0770 /run/ceph\n"
+        "cd %s || exit 1\n[ ! -e block ] || chown ceph:ceph block\n"
+        "exec ceph-%s -f --id %s --setuser ceph --setgroup ceph\n",
+        worker_node_folder(node, kind, name), kind, name);
+    (void)mkdir(service, 0700); /* writing the script reports a failure */
+    return atl_fs_replace(atl_arena_format(node->arena, "%s/run", service), script, strlen(script),
+                          &(const struct atl_fs_replace_options){.mode = 0700}, err);
+}
+
+static void on_runsv_ended(const struct atl_process_end *end, void *user)
+{
+    (void)end;
+    (void)user;
+}
+
+static enum atl_code supervise(struct worker_node *node, const char *service, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    const struct atl_process_options options = {
+        .argv = (const char *const[]){"runsv", service, NULL}, .stdout_fd = null, .stderr_fd = null};
+    struct atl_loop *loop = atl_loop_new();
+    struct atl_process *process = NULL;
+    const enum atl_code code = atl_process_start(loop, &options, on_runsv_ended, NULL, &process, err);
+    atl_process_detach(&process);
+    atl_loop_free(loop);
+    worker_expect(RUNSV_TIMEOUT);
+    for (struct atl_wait wait = atl_wait_begin(RUNSV_TIMEOUT, 10 * ATL_MS);
+         code == ATL_OK && !is_supervised(node, service);)
+        if (!atl_wait_pause(&wait))
+            return atl_fail(err, ATL_E_IO, NULL, "runsv does not supervise %s", service);
+    return code;
+}
+
+static enum atl_code control_service(struct worker_node *node, const char *verb, const char *kind,
+                                     const char *name, struct atl_error *err)
+{
+    const char *service = service_of(node, kind, name);
+    const bool disables = strcmp(verb, "disable") == 0;
+    const bool starts = !disables && strcmp(verb, "stop") != 0;
+    if (starts && !is_supervised(node, service)) {
+        const enum atl_code code = write_script(node, kind, name, err);
+        return code != ATL_OK ? code : supervise(node, service, err);
+    }
+    if (is_supervised(node, service) &&
+        (!starts || strcmp(verb, "restart") == 0)) /* it fails if it had to kill */
+        (void)!WORKER_NODE_RUN(node, NULL, "runit", "sv", "-w", "90",
+                               disables ? "force-shutdown" : "force-stop", service);
+    if (disables)
+        return WORKER_NODE_RUN(node, err, "coreutils", "rm", "-rf", service);
+    return starts ? WORKER_NODE_RUN(node, err, "runit", "sv", "up", service) : ATL_OK;
+}
+
+bool worker_node_is_enabled(const struct worker_node *node, const char *kind, const char *name)
+{
+    static const char *const tops[] = {"/etc", "/run"};
+    if (!worker_node_has_systemd())
+        return is_supervised(node, service_of(node, kind, name));
+    for (size_t i = 0; i < ATL_COUNT(tops); i++)
+        if (access(atl_arena_format(node->arena, "%s/systemd/system/ceph-%s.target.wants/ceph-%s@%s.service",
+                                    tops[i], kind, kind, name),
+                   F_OK) == 0)
+            return true;
+    return false;
+}
+
+enum atl_code worker_node_control(struct worker_node *node, const char *verb, const char *kind,
+                                  const char *name, struct atl_error *err)
+{
+    return worker_node_has_systemd() ? control_unit(node, verb, kind, name, err)
+                                     : control_service(node, verb, kind, name, err);
+}
