@@ -28,7 +28,7 @@ GOOD = {"vmid": "100", "storage": "local", "userid": "a@pve", "tokenid": "t", "p
         "phase": "3", "key": "0" * 64, "expected": "1", "pid": "1",
         "password": "secret-secret", "ostemplate": "local:vztmpl/a.tar.gz", "privs": "VM.Audit",
         "port": "5900", "target-endpoint": "host=10.0.0.9,apitoken=PVEAPIToken=x", "target-storage": "1", "max": "0",
-        "dev": "/dev/null", "config-keys": "osd:name", "osdid": "0"}
+        "dev": "/dev/null", "config-keys": "osd:name", "osdid": "0", "value": "1"}
 
 
 class GatewayPower(unittest.TestCase):

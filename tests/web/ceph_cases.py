@@ -22,6 +22,7 @@ class CephCases(BrowserCase):
         page.find(".note", "3 copies need as many nodes")
         page.find(".ceph-steps li", disk)
         page.inspect("ceph-setup")
+        self.assertEqual(page.find("form [type=submit]").get_attribute("aria-disabled"), "true")
         self.do("post", "init", network=f"{env.node.address}/30")
         self.do("post", f"mon/{env.name}")
         page.go("/ceph/osds?add=1")

@@ -80,6 +80,7 @@ function diskInputs(host: string, fast: Row[] = []): Partial<FormSpec> {
             encrypted: t('encrypt'),
             'crush-device-class': t('deviceClass'),
         },
+        help: { encrypted: '' },
         suggestions: { db_dev: offered, wal_dev: offered, 'crush-device-class': ['hdd', 'ssd', 'nvme'] },
     };
 }
@@ -179,6 +180,7 @@ export function Osds() {
                 method: `POST ${CEPH}/osd`,
                 first: ['node', 'dev', 'db_dev', 'encrypted'],
                 choices: { node: nodeNames() },
+                initial: { node: anyNode() },
                 onNode: (node) => node && setHost(node),
                 ...diskInputs(host, fast.data),
             }}

@@ -1,5 +1,5 @@
 // The setup of Ceph: its choices, and the plan that follows from them.
-import { useRef } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { request } from '../app/api';
 import { go } from '../app/router';
 import { splitList, type Values } from '../core/schema';
@@ -7,7 +7,6 @@ import { useFreshApi } from '../forms/data';
 import { Form } from '../forms/form';
 import type { InputProps } from '../forms/input';
 import type { Api } from '../gen/api';
-import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Loaded } from '../ui/parts';
 import { t } from '../words/ceph';
@@ -15,6 +14,7 @@ import { formatBytes } from '../words/format';
 import { lacksDisks } from './ceph-shared';
 
 const SETUP = '/cluster/ceph/setup';
+const TYPING_MS = 600;
 
 type Plan = Required<Api['GET /cluster/ceph/setup']['out']>;
 type Step = Plan['steps'][number];
@@ -51,43 +51,44 @@ function EmptyDisks({ name, label, value, onChange, steps }: InputProps & { step
     );
 }
 
+/** Each plan asks all nodes, so it waits until the user has stopped typing. */
+function usePlan(values: Values) {
+    const wanted = JSON.stringify(
+        Object.fromEntries(Object.entries(values).filter(([, value]) => value !== '')),
+    );
+    const [settled, setSettled] = useState(wanted);
+    useEffect(() => {
+        const timer = setTimeout(() => setSettled(wanted), TYPING_MS);
+        return () => clearTimeout(timer);
+    }, [wanted]);
+    return useFreshApi<Plan>(`GET ${SETUP}`, JSON.parse(settled) as Values, 0);
+}
+
 function Steps({ values, onPlan }: { values: Values; onPlan: (plan: Plan) => void }) {
-    const params = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
+    const loading = usePlan(values);
+    useEffect(() => loading.data && onPlan(loading.data), [loading.data]);
     return (
-        <Loaded from={useFreshApi<Plan>(`GET ${SETUP}`, params, 0)}>
-            {(plan) => {
-                onPlan(plan);
-                return (
-                    <div class="stack">
-                        <h3>{t('plan')}</h3>
-                        {plan.problems.map((text) => (
-                            <Note key={text} tone="bad" text={text} />
+        <Loaded from={loading}>
+            {(plan) => (
+                <div class="stack">
+                    <h3>{t('plan')}</h3>
+                    <ol class="ceph-steps">
+                        {plan.steps.map((step) => (
+                            <li key={step.text} class={step.done ? 'muted' : undefined}>
+                                {describe(step)}
+                                {step.done ? <span class="ok">{` · ${t('stepDone')}`}</span> : null}
+                            </li>
                         ))}
-                        {plan.warnings.map((text) => (
-                            <Note key={text} text={text} />
-                        ))}
-                        <ol class="ceph-steps">
-                            {plan.steps.map((step) => (
-                                <li key={step.text} class={step.done ? 'muted' : undefined}>
-                                    {describe(step)}{' '}
-                                    {step.done && (
-                                        <>
-                                            <Icon name="check" tone="ok" /> {t('stepDone')}
-                                        </>
-                                    )}
-                                </li>
-                            ))}
-                        </ol>
-                        {plan.usable > 0 && <p>{t('usable', { size: formatBytes(plan.usable) })}</p>}
-                    </div>
-                );
-            }}
+                    </ol>
+                    {plan.usable > 0 && <p>{t('usable', { size: formatBytes(plan.usable) })}</p>}
+                </div>
+            )}
         </Loaded>
     );
 }
 
 function SetupForm({ first }: { first: Plan }) {
-    const digest = useRef(first.digest);
+    const [plan, setPlan] = useState(first);
     const open = first.steps.filter(({ done }) => !done);
     const disks = open.filter(({ action }) => action === 'osd');
     const targetOf = (wanted: string) => open.find(({ action }) => action === wanted)?.target;
@@ -112,12 +113,16 @@ function SetupForm({ first }: { first: Plan }) {
                 size: t('copies'),
                 encrypted: t('encrypt'),
             }}
-            help={{ pool: '', encrypted: '' }}
+            help={{ pool: '', encrypted: '', size: '' }}
             suggestions={{ pool: [] }}
             effective={{ network: targetOf('init') ?? '' }}
             controls={{ disks: (input) => <EmptyDisks {...input} steps={disks} /> }}
-            preview={(values) => <Steps values={values} onPlan={(plan) => (digest.current = plan.digest)} />}
-            send={(params) => request(`POST ${SETUP}`, { ...params, digest: digest.current })}
+            notes={() => [
+                ...plan.problems.map((text) => ({ text, tone: 'bad' as const, blocks: true })),
+                ...plan.warnings.map((text) => ({ text })),
+            ]}
+            preview={(values) => <Steps values={values} onPlan={setPlan} />}
+            send={(params) => request(`POST ${SETUP}`, { ...params, digest: plan.digest })}
             onClose={() => go('/ceph/overview')}
         />
     );
@@ -136,8 +141,10 @@ export function Setup() {
     return (
         <div class="page ceph-setup">
             <Card title={t('setUp')}>
-                <p>{t('setupIntro')}</p>
-                {refusal ? <Note tone="info" text={refusal} /> : <FirstPlan />}
+                <div class="stack">
+                    <p>{t('setupIntro')}</p>
+                    {refusal ? <Note tone="info" text={refusal} /> : <FirstPlan />}
+                </div>
             </Card>
         </div>
     );

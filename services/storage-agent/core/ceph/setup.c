@@ -81,7 +81,7 @@ static void plan_network(struct planner *planner)
     if (planner->network == NULL && facts->host_count > 0)
         planner->network = storage_ceph_default_network(facts->hosts[0]);
     if (planner->network == NULL) {
-        PROBLEM(planner, "The nodes have several networks. Choose one with the parameter network.");
+        PROBLEM(planner, "The nodes have several networks. Name the network for Ceph.");
         return;
     }
     if (is_fixed && request->network != NULL && !storage_ceph_network_has(planner->network, request->network))
@@ -224,7 +224,7 @@ static void plan_disks(struct planner *planner)
     if (hosts < planner->size)
         PROBLEM(planner,
                 "%" PRIu32
-                " copies need as many nodes with an empty disk of at least 5 GiB, but %zu have one.",
+                " copies need as many nodes with an empty disk of at least 5 GiB; the cluster has %zu.",
                 planner->size, hosts);
     if (planner->size == 2)
         WARNING(planner, "With two copies, guests stand still while one of them is missing.");
@@ -255,7 +255,7 @@ static void plan_pool(struct planner *planner, const struct storage_config *stor
     name = name != NULL ? name : STORAGE_CEPH_DEFAULT_POOL;
     const struct storage_definition *storage = storage_config_find(storages, name);
     if (storage != NULL && !storage_ceph_uses_pool(storage, name))
-        PROBLEM(planner, "Another storage is named '%s'. Choose a name with the parameter pool.", name);
+        PROBLEM(planner, "Another storage is named '%s'. Give the pool another name.", name);
     const char *text =
         atl_arena_format(planner->arena, "Create the pool and the storage '%s', with %" PRIu32 " copies.",
                          name, planner->size);
