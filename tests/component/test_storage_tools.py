@@ -12,7 +12,7 @@ import support_path  # noqa: F401
 from support.deploy import guests
 from support.node import NodeEnv
 from support.paths import BUILD
-from support.plugins import install_plugins
+from support.plugins import detach_devices, install_plugins
 from support.rest import ApiError, Rest, TaskError
 from support.wait import wait_for
 
@@ -25,6 +25,7 @@ env = cast(NodeEnv, None)
 def setUpModule() -> None:
     global env
     env = NodeEnv()
+    unittest.addModuleCleanup(detach_devices, env.folder)
     unittest.addModuleCleanup(env.stop)
     env.set_up_storage()
     install_plugins(env.node.state_dir)

@@ -49,7 +49,7 @@ LONG = {
     "clients.clients": LongTest(80, (GATEWAY + "http/", "proto/")),
     "clients.day": LongTest(300, ("tests/clients/", "proto/")),
     "web.first_day": LongTest(150, (GATEWAY + "web/",)),
-    "web.web": LongTest(300, (GATEWAY + "web/", "tests/web/")),
+    "web.web": LongTest(400, (GATEWAY + "web/", "tests/web/")),
     "component.backup_jobs": LongTest(150, (BACKUP + "jobs/", BACKUP + "core/jobs/")),
     "component.backup_storages": LongTest(20, (STORAGE + "backup/",)),
     "component.backup_store": LongTest(60, (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/")),

@@ -83,6 +83,8 @@ class Ceph(unittest.TestCase):
         shell("head -c 4M /dev/urandom | dd of=$(rbd map vms/vm-100-disk-0) conv=fsync; rbd unmap vms/vm-100-disk-0")
         written = read_volume()
         lab.machine(1).reboot()
+        # Until then, the monitor repeats what it knew before the reboot.
+        wait_for_api("the OSDs", 1500, lambda: shell("pgrep -c ceph-osd || true") == "2", 10)
         wait_whole()
         self.assertEqual(read_volume(), written)
 

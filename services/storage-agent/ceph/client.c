@@ -87,8 +87,10 @@ enum atl_code storage_ceph_learn(struct storage_ceph *ceph, unsigned int topics,
                         storage_ceph_facts_read(&ceph->facts, topics, report, &cause) == ATL_OK))
         return ATL_OK;
     storage_ceph_facts_done(&ceph->facts);
-    ceph->facts.failure = atl_arena_strdup(ceph->facts.arena, cause.text);
-    return atl_fail(err, cause.code, NULL, "%s", cause.text);
+    ceph->facts.failure = atl_arena_format(
+        ceph->facts.arena, "%s%s",
+        cause.code == ATL_E_DEADLINE ? "cannot ask Ceph through storage-worker: " : "", cause.text);
+    return atl_fail(err, cause.code, NULL, "%s", ceph->facts.failure);
 }
 
 enum atl_code storage_ceph_ask(const struct storage_ceph *ceph, Atoll__Ceph__V1__Command *command,

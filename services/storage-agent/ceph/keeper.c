@@ -17,7 +17,7 @@
 
 enum { DRAIN_LASTS_S = 6 * 3600 };
 #define PERIOD       ATL_MINUTE
-#define QUICK_PERIOD (5 * ATL_SECOND) /* after a failure, and while noout waits for the OSDs */
+#define QUICK_PERIOD (10 * ATL_SECOND) /* after a failure, and while noout waits for the OSDs */
 #define OSDS_TIMEOUT (10 * ATL_MINUTE)
 
 struct storage_ceph_keeper {

@@ -59,8 +59,9 @@ function poolForm(rules: Row[] = []): Partial<FormSpec> {
             'erasure-coding': t('coding'),
             add_storages: t('addStorage'),
         },
-        help: { name: '', size: '', min_size: '', pg_autoscale_mode: '', add_storages: '' },
+        help: { name: '', size: '', min_size: '', crush_rule: '', pg_autoscale_mode: '', add_storages: '' },
         choices: { crush_rule: rules.map(({ name }) => toText(name)) },
+        effective: { crush_rule: toText(rules[0]?.name) },
         notes: (values) => [hasOneCopy(values) && { tone: 'bad', text: t('oneCopy') }],
         question: (params) =>
             hasOneCopy(params)

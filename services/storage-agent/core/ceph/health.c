@@ -16,7 +16,7 @@ static const struct advice {
     {"MON_CLOCK_SKEW", "Monitors with different clocks drop out of the quorum.",
      "Run chrony on all nodes, with the same time servers."},
     {"MON_DISK_LOW,MON_DISK_CRIT,MON_DISK_BIG", "A monitor stops when its file system is 95 % full.",
-     "Free space below /var/lib/ceph on the monitor's node."},
+     "Make room below /var/lib/ceph on the monitor's node."},
     {"MGR_DOWN", "Guests keep working, but all figures are old.",
      "Start a manager, or run 'atoll ceph create-mgr'."},
     {"OSD_DOWN,OSD_HOST_DOWN,OSD_ROOT_DOWN,OSD_RACK_DOWN",
