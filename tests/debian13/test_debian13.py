@@ -88,6 +88,10 @@ class Debian13(unittest.TestCase):
         self.addCleanup(debian.remove, os.path.join(self.builder.root, "var", "lib", f"atoll-{NAME}"))
         self.run_cases(self.builder, "life.py")
 
+    def test_3_the_steps_of_ceph(self) -> None:
+        self.builder.install("ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse", "qemu-block-extra")
+        self.run_cases(self.builder, "../component/test_ceph_node.py")
+
     def install_debian_12(self, tree: debian.Tree) -> None:
         tree.create(12)
         shutil.copytree(os.path.join(self.builder.build, "guest"), os.path.join(tree.build, "guest"),

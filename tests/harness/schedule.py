@@ -131,7 +131,7 @@ LONG = {
     "testbed.testbed": LongTest(30, ("tests/support/", "deploy/node/")),
     "testbed.upgrade": LongTest(250, ("proto/", "tools/contract/")),
     "testbed.witness": LongTest(390, (CONFIG + "cluster/witness/",)),
-    "debian13.debian13": LongTest(1100, ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt")),
+    "debian13.debian13": LongTest(1200, ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt")),
     "debian13.gate": LongTest(1200, ("deploy/packages.txt", "tests/harness/", "tools/cmake/", ".clang-")),
     "lab.lab": LongTest(780, ("deploy/package/",)),
     "lab.lab_ceph": LongTest(1200),

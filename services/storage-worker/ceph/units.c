@@ -51,16 +51,17 @@ static bool is_supervised(const struct worker_node *node, const char *service)
     return fd >= 0;
 }
 
+/* The OSDs of Debian 13 look for their plugins relative to the working folder. */
 static enum atl_code write_script(struct worker_node *node, const char *kind, const char *name,
                                   struct atl_error *err)
 {
     const char *service = service_of(node, kind, name);
+    const char *disk = atl_arena_format(node->arena, "%s/block", worker_node_folder(node, kind, name));
     const char *script = atl_arena_format(
         node->arena,
         "#!/bin/sh\nulimit -n \"$(ulimit -H -n)\"\ninstall -d -o ceph -g ceph -m 0770 /run/ceph\n"
-        "cd %s || exit 1\n[ ! -e block ] || chown ceph:ceph block\n"
-        "exec ceph-%s -f --id %s --setuser ceph --setgroup ceph\n",
-        worker_node_folder(node, kind, name), kind, name);
+        "[ ! -e %s ] || chown ceph:ceph %s\ncd / && exec ceph-%s -f --id %s --setuser ceph --setgroup ceph\n",
+        disk, disk, kind, name);
     (void)mkdir(service, 0700); /* writing the script reports a failure */
     return atl_fs_replace(atl_arena_format(node->arena, "%s/run", service), script, strlen(script),
                           &(const struct atl_fs_replace_options){.mode = 0700}, err);
