@@ -28,6 +28,10 @@ def storages() -> dict[str, dict[str, Any]]:
     return {row["storage"]: row for row in do("get", "/storage")}
 
 
+def own_pools() -> set[str]:
+    return {row["pool_name"] for row in do("get", "pool")} - {".mgr", "device_health_metrics"}
+
+
 class CephNode(unittest.TestCase):
     """The cases run in the order of their names."""
 
@@ -91,7 +95,7 @@ class CephNode(unittest.TestCase):
         do("delete", env.path("qemu/100"))
         for name in ("vms", "coded-data", "coded-metadata"):
             do("delete", f"pool/{name}", remove_storages=1)
-        self.assertEqual((storages(), len(do("get", "pool"))), ({}, 1))
+        self.assertEqual((storages(), own_pools()), ({}, set()))
 
     def test_4_file_systems(self) -> None:
         with self.assertRaisesRegex(TaskError, "no metadata server"):
@@ -108,7 +112,7 @@ class CephNode(unittest.TestCase):
         env.run("umount", "/mnt/pve/files")
         do("delete", "fs/files", force=1, **{"remove-pools": 1, "remove-storages": 1})
         do("delete", "mds/a")
-        self.assertEqual((do("get", "mds"), len(do("get", "pool"))), ([], 1))
+        self.assertEqual((do("get", "mds"), own_pools()), ([], set()))
 
     def test_5_nothing_remains(self) -> None:
         with self.assertRaisesRegex(TaskError, "destroy all OSDs first"):

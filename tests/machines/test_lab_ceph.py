@@ -93,8 +93,7 @@ class Ceph(unittest.TestCase):
         shell(f"systemctl stop ceph-osd@0; echo 1 >/sys/block/$(basename $(readlink -f {FIRST}))/device/delete")
         do("post", "ceph/osd/0/replace", dev=NEW)
         wait_whole()
-        self.assertEqual([(row["device"], row["size"] >> 30) for row in do("get", "ceph/osd/0/metadata")["devices"]][1:],
-                         [("db", 1)])
+        self.assertEqual(do("get", "ceph/osd/0/lv-info", type="db")["lv_size"], 1 << 30)
         self.assertTrue(do("get", "ceph/osd/0/lv-info")["encrypted"])
         self.assertEqual(shell("lvs --noheadings -o lv_name | grep -c osd-db"), "2")
         do("post", "ceph/stop", service="osd.1")
