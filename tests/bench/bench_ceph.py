@@ -35,7 +35,7 @@ def measure_setup(testbed: Testbed) -> None:
 
 def measure_status(testbed: Testbed) -> None:
     """Entering the node is not a part of the program's time."""
-    client = Client(testbed.node(1).address, 8006, testbed.rest(1).context, testbed.state["tokens"]["n1"])
+    client = Client(testbed.node(1).address, 8006, testbed.rest(1).context, testbed.state["tokens"]["1"])
     client.renew()
     works = (lambda: client.call("GET", "/cluster/ceph/status"), lambda: testbed.exec(1, "ceph", "status", "--format=json"),
              lambda: testbed.exec(1, "true"))
