@@ -27,7 +27,19 @@ const VIEWS = {
 };
 
 export default function Ceph({ params }: PlaceProps) {
-    const tabs = Object.entries(VIEWS).map(([name, view]) => ({ name, view, title: t.known(name) }));
+    const names = [
+        'overview',
+        'osds',
+        'mon',
+        'mgr',
+        'pools',
+        'fs',
+        'mds',
+        'settings',
+        'log',
+        'setup',
+    ] as const;
+    const tabs = names.map((name) => ({ name, view: VIEWS[name], title: t.known(name) }));
     return (
         <Loaded from={useFreshApi<Overview>('GET /cluster/ceph/overview')}>
             {({ health }) =>
