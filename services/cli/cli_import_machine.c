@@ -12,6 +12,7 @@
 #include "import/format/ovf.h"
 #include "import/xml_read.h"
 #include "pure/codec.h"
+#include "pure/json_read.h"
 
 /* An archive from elsewhere must not name a file of this node through a link. */
 static enum atl_code find_image(const char *manifest, Atoll__Storage__V1__ImportDisk *disk,
@@ -87,11 +88,6 @@ static enum atl_code ask_storage(struct cli_args *args, const struct cli_transpo
                : code;
 }
 
-static void put_json(json_object **object)
-{
-    (void)json_object_put(*object);
-}
-
 enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transport *transport,
                                  struct atl_arena *arena, struct atl_error *err)
 {
@@ -101,7 +97,7 @@ enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transpo
                                    : ask_storage(args, transport, arena, &json, err);
     if (code != ATL_OK)
         return code;
-    ATL_CLEANUP(put_json) json_object *metadata = json_tokener_parse(json.data);
+    ATL_JSON_AT_EXIT json_object *metadata = json_tokener_parse(json.data);
     for (const char **warning = cli_machine_warnings(metadata, arena); *warning != NULL; warning++)
         cli_warn(*warning);
     return cli_machine_add_params(args, metadata, arena, err);

@@ -41,16 +41,6 @@ static bool has_osds(const Atoll__Ceph__V1__Host *host)
     return host != NULL && host->n_daemons > 0 && strncmp(host->daemons[host->n_daemons - 1], "osd.", 4) == 0;
 }
 
-static enum atl_code set_noout(struct storage_ceph *ceph, const char *host, bool is_set,
-                               struct atl_error *err)
-{
-    return storage_ceph_run(ceph,
-                            STORAGE_CEPH_COMMAND(ceph->facts.arena,
-                                                 is_set ? "osd set-group" : "osd unset-group",
-                                                 {"flags", .text = "noout"}, {"who", .words = host}),
-                            err);
-}
-
 /* Ceph counts the time since an OSD went down, so the flag stays until the OSDs are back. */
 static enum atl_code keep_noout(struct storage_ceph_keeper *keeper, struct storage_ceph *ceph,
                                 struct atl_error *err)
@@ -70,7 +60,8 @@ static enum atl_code keep_noout(struct storage_ceph_keeper *keeper, struct stora
     keeper->is_pending = is_ours && !are_up && atl_clock_monotonic() < keeper->started_at + OSDS_TIMEOUT;
     if (code != ATL_OK || keeper->is_pending)
         return code;
-    code = host != NULL ? set_noout(ceph, host, keeper->wants_noout, err) : ATL_OK;
+    if (host != NULL)
+        code = storage_ceph_run(ceph, storage_ceph_noout(host, keeper->wants_noout, ceph->facts.arena), err);
     if (code != ATL_OK)
         return code;
     if (keeper->wants_noout)
@@ -116,17 +107,25 @@ static void on_kept(struct storage_job *job)
     storage_job_free(job);
 }
 
+/* `file` is a node's record of high availability, or NULL. */
+static bool has_maintenance(const struct atl_file *file)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Ha__V1__NodeRecord *record =
+        file != NULL ? (const void *)atl_unpack(&atl_msg_ha_v1_NodeRecord, file->bytes, file->size, &arena)
+                     : NULL;
+
+    return record != NULL && record->maintenance;
+}
+
 static bool is_away(const struct storage_ceph_keeper *keeper, struct atl_arena *arena)
 {
     const struct atl_file *file = atl_tree_cache_get(
         keeper->agent->tree_cache, atl_arena_format(arena, ATL_HA_NODE "%s", keeper->agent->node));
-    const Atoll__Ha__V1__NodeRecord *record =
-        file != NULL ? (const void *)atl_unpack(&atl_msg_ha_v1_NodeRecord, file->bytes, file->size, arena)
-                     : NULL;
     struct stat drained;
-    return (record != NULL && record->maintenance) ||
-           (stat(keeper->drained_path, &drained) == 0 &&
-            atl_clock_wall_seconds() < drained.st_mtime + DRAIN_LASTS_S);
+
+    return has_maintenance(file) || (stat(keeper->drained_path, &drained) == 0 &&
+                                     atl_clock_wall_seconds() < drained.st_mtime + DRAIN_LASTS_S);
 }
 
 static void on_timer(void *user)
@@ -154,14 +153,10 @@ static void on_change(const char *path, const struct atl_file *file, void *user)
 /* The end of a maintenance also ends the drain that came with it. */
 static void on_node_change(const char *path, const struct atl_file *file, void *user)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_ceph_keeper *keeper = user;
-    const Atoll__Ha__V1__NodeRecord *record =
-        file != NULL ? (const void *)atl_unpack(&atl_msg_ha_v1_NodeRecord, file->bytes, file->size, &arena)
-                     : NULL;
     if (strcmp(path + strlen(ATL_HA_NODE), keeper->agent->node) != 0)
         return;
-    const bool is_in_maintenance = record != NULL && record->maintenance;
+    const bool is_in_maintenance = has_maintenance(file);
     if (keeper->was_in_maintenance && !is_in_maintenance)
         (void)unlink(keeper->drained_path); /* there may be none */
     keeper->was_in_maintenance = is_in_maintenance;

@@ -66,8 +66,7 @@ static void set_noout(struct storage_job *job)
         job->code = atl_fail(&job->err, ATL_E_ABSENT, NULL, "the tree of OSDs has no host '%s'", in->host);
     storage_ceph_facts_done(&ceph->facts);
     if (job->code == ATL_OK)
-        run(job, STORAGE_CEPH_COMMAND(&job->arena, in->value ? "osd set-group" : "osd unset-group",
-                                      {"flags", .text = "noout"}, {"who", .words = in->host}));
+        run(job, storage_ceph_noout(in->host, in->value, &job->arena));
 }
 
 static void set_setting(struct storage_job *job)

@@ -6,6 +6,7 @@
 #include "tree/treelock.h"
 
 #define STORAGE_CEPH_START_TIMEOUT (10 * ATL_MINUTE)
+#define STORAGE_CEPH_REPORT_DELAY  (6 * ATL_SECOND) /* the OSDs report placement groups every five seconds */
 
 struct storage_ceph_op {
     struct atl_task *task;

@@ -5,8 +5,7 @@
 #include "core/ceph/safety.h"
 #include "task/wait.h"
 
-#define GIB          1073741824.0
-#define REPORT_DELAY (6 * ATL_SECOND) /* the OSDs report their placement groups every five seconds */
+#define GIB 1073741824.0
 
 static double choose_size(const struct storage_ceph_op *op, const char *setting, double share, double minimum)
 {
@@ -217,7 +216,7 @@ static enum atl_code retire(struct storage_ceph_op *op, const char *node, const 
             op, &(const struct storage_ceph_goal){CEPH_TOPIC(OSD_MAP), is_down, ATL_MINUTE, .name = id}, err);
     if (code != ATL_OK)
         return code;
-    atl_task_pause(op->task, REPORT_DELAY);
+    atl_task_pause(op->task, STORAGE_CEPH_REPORT_DELAY);
     code = storage_ceph_await(
         op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_available, ATL_MINUTE, .name = id}, err);
     return code != ATL_OK
@@ -250,7 +249,7 @@ static enum atl_code refill(struct storage_ceph_op *op, const char *id, uint64_t
     if (code != ATL_OK)
         return code;
     atl_task_log(op->task, "Ceph copies the data to the new disk; it goes on if this task is stopped");
-    atl_task_pause(op->task, 2 * REPORT_DELAY);
+    atl_task_pause(op->task, 2 * STORAGE_CEPH_REPORT_DELAY);
     code = storage_ceph_await(
         op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_recovered, .timeout = ATL_NO_TIMEOUT},
         err);

@@ -6,8 +6,7 @@
 #include "task/wait.h"
 
 #define PROGRESS_FILE                                                                                        \
-    ".state/storage/ceph-restart/"        /* + node: the daemons that an unfinished run has restarted */
-#define REPORT_DELAY     (6 * ATL_SECOND) /* the OSDs report their placement groups every five seconds */
+    ".state/storage/ceph-restart/" /* + node: the daemons that an unfinished run has restarted */
 #define CEPH_FOR_RESTART (CEPH_FOR_INCARNATION | CEPH_FOR_METADATA | CEPH_TOPIC(HEALTH))
 
 static const char *const kinds[] = {"mon", "mgr", "osd", "mds"}; /* the order of an upgrade */
@@ -105,7 +104,7 @@ enum atl_code storage_ceph_switch(struct storage_ceph_op *op, struct atl_error *
                                     NULL, err);
     }
     if (code == ATL_OK && asks) /* the next task must not get an answer from old reports */
-        atl_task_pause(op->task, REPORT_DELAY);
+        atl_task_pause(op->task, STORAGE_CEPH_REPORT_DELAY);
     return code;
 }
 
@@ -163,8 +162,7 @@ static bool has_caught_up(struct storage_ceph_op *op, const struct storage_ceph_
 static enum atl_code set_noout(struct storage_ceph_op *op, const struct daemon *daemon, bool is_set,
                                struct atl_error *err)
 {
-    return STORAGE_CEPH_DO(op, err, is_set ? "osd set-group" : "osd unset-group", {"flags", .text = "noout"},
-                           {"who", .words = daemon->id});
+    return storage_ceph_do(op, storage_ceph_noout(daemon->id, is_set, op->arena), err);
 }
 
 static enum atl_code restart_one(struct storage_ceph_op *op, const struct roll *roll,
@@ -188,7 +186,7 @@ static enum atl_code restart_one(struct storage_ceph_op *op, const struct roll *
                       daemon->id, daemon->id);
     if (code != ATL_OK || !is_osd)
         return code;
-    atl_task_pause(op->task, REPORT_DELAY);
+    atl_task_pause(op->task, STORAGE_CEPH_REPORT_DELAY);
     goal.is_reached = has_caught_up;
     return storage_ceph_await(op, &goal, err);
 }

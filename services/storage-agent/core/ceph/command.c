@@ -56,6 +56,12 @@ void storage_ceph_script_add(struct storage_ceph_script *script, Atoll__Ceph__V1
     script->commands[script->count++] = command;
 }
 
+Atoll__Ceph__V1__Command *storage_ceph_noout(const char *who, bool is_set, struct atl_arena *arena)
+{
+    return STORAGE_CEPH_COMMAND(arena, is_set ? "osd set-group" : "osd unset-group",
+                                {"flags", .text = "noout"}, {"who", .words = who});
+}
+
 char *storage_ceph_number(uint64_t number, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%" PRIu64, number);

@@ -34,6 +34,9 @@ void storage_ceph_script_add(struct storage_ceph_script *script, Atoll__Ceph__V1
 #define STORAGE_CEPH_ADD(script, prefix, ...)                                                                \
     storage_ceph_script_add(script, STORAGE_CEPH_COMMAND((script)->arena, prefix, __VA_ARGS__))
 
+/* Sets or clears noout for a host of the CRUSH map, or for an OSD such as "osd.3". */
+Atoll__Ceph__V1__Command *storage_ceph_noout(const char *who, bool is_set, struct atl_arena *arena);
+
 char *storage_ceph_number(uint64_t number, struct atl_arena *arena);
 
 #endif

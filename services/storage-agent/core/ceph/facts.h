@@ -56,13 +56,12 @@ json_object *storage_ceph_find_pool(const struct storage_ceph_facts *facts, cons
 /* Returns the host that has the folder of a daemon such as "osd.3", or NULL. */
 const Atoll__Ceph__V1__Host *storage_ceph_host_of(const struct storage_ceph_facts *facts, const char *daemon);
 
-/* Counts the placement groups whose state has one of these words, which commas separate. Needs CEPH_STATUS.
- */
+/* Counts the placement groups whose state has a word of the comma-separated list. Needs CEPH_STATUS. */
 uint32_t storage_ceph_count_pgs(const struct storage_ceph_facts *facts, const char *words);
 #define STORAGE_CEPH_PGS_BLOCKED  "unknown,stale,down,incomplete,peer,activating,creating,unfound"
 #define STORAGE_CEPH_PGS_DEGRADED STORAGE_CEPH_PGS_BLOCKED ",degraded,undersized,recover"
 
-/* True if the list, which commas separate, has the word. */
+/* True if the comma-separated list has the word. */
 bool storage_ceph_has_word(const char *list, const char *word);
 bool storage_ceph_has_text(char *const *texts, size_t count, const char *text);
 /* These two return copies. The first gives "" for a missing text, and the second NULL for NULL. */

@@ -20,7 +20,7 @@ static void set_number(struct storage_ceph_script *script, const char *pool, con
     set(script, pool, name, is_given ? storage_ceph_number(value, script->arena) : NULL);
 }
 
-/* A new size makes Ceph choose min_size anew, and pg_num cannot pass its minimum. */
+/* The order matters: Ceph resets min_size when the size changes, and refuses a pg_num below pg_num_min. */
 static void add_settings(struct storage_ceph_script *script, const char *pool,
                          const Atoll__Ceph__V1__PoolSettings *settings, bool lowers_minimum)
 {

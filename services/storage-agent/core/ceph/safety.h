@@ -24,7 +24,7 @@ const char *storage_ceph_why_stuck(const struct storage_ceph_facts *facts);
 ATL_MUST_CHECK enum atl_code storage_ceph_check_sound(const struct storage_ceph_facts *facts,
                                                       struct atl_error *err);
 
-/* Returns the question for ids of one kind, which commas separate, or NULL if the step is always safe. */
+/* Returns the question for comma-separated ids of one kind, or NULL if the step is always safe. */
 Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *ids, bool destroys,
                                                   struct atl_arena *arena);
 
