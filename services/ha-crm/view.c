@@ -351,27 +351,6 @@ const struct atl_file *crm_guest_file(const struct crm *crm, const char *sid, co
                               atl_arena_format(arena, "nodes/%s/%s/%s.conf", node, folder, sid + 3));
 }
 
-void crm_disks(const struct crm *crm, const char *sid, struct atl_arena *arena,
-               Atoll__Ha__V1__GuestView *guest)
-{
-    struct view_op view_op = {.crm = crm, .arena = arena};
-    const struct atl_file *file = crm_guest_file(crm, sid, guest->node, arena);
-    read_storages(&view_op);
-    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
-    if (file == NULL)
-        return;
-    pb_ha_guest_view_set_bound(guest, atl_ties_has_host_device(atl_tree_cache_plain(file)));
-    crm_disks_index(&view_op.storages, atl_tree_cache_plain(file), view_op.members, view_op.member_count,
-                    arena, guest);
-}
-
-const char *crm_describe_failover(const struct crm *crm, const char *sid, struct atl_arena *arena)
-{
-    struct view_op view_op = {.crm = crm, .arena = arena};
-    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
-    return atl_replica_describe_failover(view_op.storages.replicas, arena);
-}
-
 static bool is_online(const struct crm_members *members, const char *node)
 {
     for (size_t i = 0; i < members->count; i++)
@@ -390,6 +369,29 @@ static void add_storage_reports(struct view_op *view_op)
             crm_storages_report(&view_op->storages, row->storage, row->node,
                                 strcmp(row->status, "available") == 0, view_op->arena);
     }
+}
+
+void crm_disks(const struct crm *crm, const char *sid, bool uses_reports, struct atl_arena *arena,
+               Atoll__Ha__V1__GuestView *guest)
+{
+    struct view_op view_op = {.crm = crm, .arena = arena};
+    const struct atl_file *file = crm_guest_file(crm, sid, guest->node, arena);
+    read_storages(&view_op);
+    if (uses_reports)
+        add_storage_reports(&view_op);
+    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
+    if (file == NULL)
+        return;
+    pb_ha_guest_view_set_bound(guest, atl_ties_has_host_device(atl_tree_cache_plain(file)));
+    crm_disks_index(&view_op.storages, atl_tree_cache_plain(file), view_op.members, view_op.member_count,
+                    arena, guest);
+}
+
+const char *crm_describe_failover(const struct crm *crm, const char *sid, struct atl_arena *arena)
+{
+    struct view_op view_op = {.crm = crm, .arena = arena};
+    read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
+    return atl_replica_describe_failover(view_op.storages.replicas, arena);
 }
 
 static void add_guests(struct view_op *view_op)

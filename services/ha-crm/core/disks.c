@@ -41,6 +41,7 @@ struct lookup_op {
     Atoll__Ha__V1__GuestView *guest;
     const char *key; /* of the disk in question */
     const char *value;
+    bool is_inactive; /* its storage, on some node */
 };
 
 static bool is_disk_key(const char *line, size_t length)
@@ -72,12 +73,6 @@ void crm_storages_report(struct crm_storages *storages, const char *name, const 
         storage->active_on = atl_arena_format(arena, "%s,%s", storage->active_on, node);
 }
 
-/* If no other node has the storage either, a start may try any node, and is repeated later. */
-static bool is_active_elsewhere(const struct crm_storage *storage, const char *node)
-{
-    return storage->active_on != NULL && strcmp(storage->active_on, node) != 0;
-}
-
 /* A node has a local volume if it has the original or a complete replica. */
 static bool has_volume(const struct lookup_op *lookup_op, const char *node, const char *volume)
 {
@@ -88,7 +83,9 @@ static bool has_volume(const struct lookup_op *lookup_op, const char *node, cons
 static char *describe_cause(const struct lookup_op *lookup_op, const char *list, const char *volume)
 {
     const char *state = "is a path of the host without shared=1";
-    if (list != NULL)
+    if (lookup_op->is_inactive)
+        state = "is on a storage that is inactive on the other nodes";
+    else if (list != NULL)
         state = "is on a storage that the other nodes do not have";
     else if (volume[0] != '/')
         state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
@@ -108,7 +105,8 @@ static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, con
             guest->disk_node[kept++] = guest->disk_node[i];
     if (kept < guest->n_disk_node)
         guest->disks_on = atl_arena_format(lookup_op->arena, "'%s'", storage);
-    if (kept < guest->n_disk_node && kept <= 1 && guest->disks_cause == NULL)
+    const bool has_no_other = kept == 0 || (kept == 1 && strcmp(guest->disk_node[0], guest->node) == 0);
+    if (kept < guest->n_disk_node && has_no_other && guest->disks_cause == NULL)
         guest->disks_cause = describe_cause(lookup_op, list, volume);
     guest->n_disk_node = kept;
 }
@@ -134,6 +132,7 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
 {
     const char *volume = volume_of(value, lookup_op->arena);
     const char *colon = strchr(volume, ':');
+    lookup_op->is_inactive = false;
     if (volume[0] == '/') {
         if (!crm_list_has(value, "shared=1"))
             restrict_nodes(lookup_op, volume, NULL, volume);
@@ -143,10 +142,11 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
         return;
     const char *name = atl_arena_strndup(lookup_op->arena, volume, (size_t)(colon - volume));
     const struct crm_storage *storage = find_storage(lookup_op->storages, name);
+    lookup_op->is_inactive = storage != NULL && storage->shared && storage->has_failed;
     if (storage == NULL || !storage->shared)
         restrict_nodes(lookup_op, name, NULL, volume);
-    else if (storage->has_failed && is_active_elsewhere(storage, lookup_op->guest->node))
-        restrict_nodes(lookup_op, name, storage->active_on, volume);
+    else if (storage->has_failed)
+        restrict_nodes(lookup_op, name, storage->active_on != NULL ? storage->active_on : "", volume);
     else if (storage->nodes != NULL)
         restrict_nodes(lookup_op, name, storage->nodes, volume);
 }

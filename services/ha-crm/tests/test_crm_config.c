@@ -352,11 +352,15 @@ static void a_node_whose_storage_has_failed_is_left_out(void **state)
     guest.node = atl_arena_strdup(&arena, "n1");
     crm_storages_report(&storages, "ceph", "n2", false, &arena);
     crm_disks_index(&storages, config, nodes, ATL_COUNT(nodes), &arena, &guest);
-    assert_null(guest.disks_on); /* no node is better than another */
+    assert_int_equal(guest.n_disk_node, 0);
+    assert_string_equal(guest.disks_cause,
+                        "scsi0 (ceph:vm-100-disk-0) is on a storage that is inactive on the other nodes");
+    guest.disks_on = guest.disks_cause = NULL;
     crm_storages_report(&storages, "ceph", "n3", true, &arena);
     crm_disks_index(&storages, config, nodes, ATL_COUNT(nodes), &arena, &guest);
     assert_int_equal(guest.n_disk_node, 1);
     assert_string_equal(guest.disk_node[0], "n3");
+    assert_null(guest.disks_cause);
 }
 
 int main(void)
