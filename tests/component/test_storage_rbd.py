@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """RBD with an erasure-coded data pool, with namespaces, and through drivers that keep their connection."""
+import hashlib
 import json
 import lzma
 import os
@@ -11,7 +12,7 @@ import support_path  # noqa: F401
 from support.ceph import Ceph
 from support.node import NodeEnv
 from support.rest import ApiError
-from support.wait import wait_for
+from support.wait import wait_for, wait_until
 
 DATA = os.urandom(1 << 16) + bytes(4 << 20) + os.urandom(15 << 16)
 
@@ -75,6 +76,30 @@ class Rbd(unittest.TestCase):
     def remove_guests(self) -> None:
         for kind, vmid in (("lxc", 110), ("qemu", 102), ("qemu", 101), ("qemu", 100)):
             self.do("delete", kind, vmid)
+
+    def test_a_vm_waits_for_a_full_pool_and_loses_nothing(self) -> None:
+        def is_warned(text: str) -> bool:
+            return text in str(self.do("get", "storage", "small", "status").get("warnings"))
+
+        def run(script: str) -> int:
+            return int(self.do("post", "qemu", 120, "agent", "exec", command=["/bin/sh", "-c", script])["pid"])
+
+        def output(pid: int) -> str:
+            return str(self.do("get", "qemu", 120, "agent", "exec-status", pid=pid).get("out-data", ""))
+        self.add_storage("small", **self.ceph.add_pool("small"))
+        self.env.make_vm(120, virtio1="small:0.015625")
+        self.addCleanup(self.do, "post", "qemu", 120, "status", "stop")
+        self.env.wait_for_agent(120, 300)
+        self.ceph.run("ceph", "osd", "pool", "set-quota", "small", "max_bytes", str(2 << 20))
+        run("head -c 8388608 /dev/urandom >/dev/data; dd if=/dev/data of=/dev/vdb bs=1M count=4 conv=fsync")
+        wait_for("the warning", 120, lambda: is_warned("the pool is full, so the writes of its guests wait; raise its quota"), 1)
+        wait_for("the flag", 120, lambda: "full_quota" in self.ceph.run("ceph", "osd", "pool", "ls", "detail"), 1)
+        pid = run("dd if=/dev/data of=/dev/vdb bs=1M conv=fsync && md5sum /dev/data")
+        self.assertFalse(wait_until(5, lambda: output(pid), 0.5))
+        self.ceph.run("ceph", "osd", "pool", "set-quota", "small", "max_bytes", "0")
+        digest = wait_for("the write", 120, lambda: output(pid), 0.5)[:32]
+        self.ceph.run("rbd", "export", "small/vm-120-disk-0", f"{self.env.folder}/small.raw")
+        self.assertEqual(digest, hashlib.md5(Path(self.env.folder, "small.raw").read_bytes()[:8 << 20]).hexdigest())
 
     def test_the_data_lies_in_an_erasure_coded_pool(self) -> None:
         with self.assertRaisesRegex(ApiError, "the Ceph pool 'coded' does not exist"):

@@ -4,6 +4,10 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "atoll/storage/v1/worker.msg.h"
+
+enum { WARNING_PERCENT = 80 };
+
 const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS] = {"size", "create_timestamp", "parent"};
 
 /* --- headers: numbers are little-endian, and a text follows its length --- */
@@ -139,6 +143,32 @@ bool worker_monitors_read(const char *json, struct atl_arena *arena, struct work
         return false;
     *ret_monitors = monitors;
     return true;
+}
+
+/* --- pools --- */
+
+Atoll__Storage__V1__WorkerStatus *worker_rbd_judge(const struct worker_rbd_usage *usage,
+                                                   struct atl_arena *arena)
+{
+    Atoll__Storage__V1__WorkerStatus *status = pb_storage_worker_status_new(arena);
+    const uint64_t allowed =
+        usage->quota_bytes > usage->stored_bytes ? usage->quota_bytes - usage->stored_bytes : 0;
+    const bool is_limited = usage->quota_bytes != 0 && allowed < usage->avail_bytes;
+    const uint64_t avail_bytes = is_limited ? allowed : usage->avail_bytes;
+    const uint64_t total_bytes = usage->stored_bytes + avail_bytes;
+    pb_storage_worker_status_set_used_bytes(status, usage->stored_bytes);
+    pb_storage_worker_status_set_avail_bytes(status, avail_bytes);
+    pb_storage_worker_status_set_total_bytes(status, total_bytes);
+    const double percent = total_bytes > 0 ? 100.0 * (double)usage->stored_bytes / (double)total_bytes : 0;
+    if (percent <= WARNING_PERCENT)
+        return status;
+    const char *remedy = is_limited ? "raise its quota" : "add an OSD";
+    status->warnings = atl_arena_new(arena, char *);
+    status->warnings[status->n_warnings++] =
+        avail_bytes == 0
+            ? atl_arena_format(arena, "the pool is full, so the writes of its guests wait; %s", remedy)
+            : atl_arena_format(arena, "the pool is %.0f %% full; %s", percent, remedy);
+    return status;
 }
 
 /* --- clients --- */

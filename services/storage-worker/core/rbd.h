@@ -2,7 +2,18 @@
 #ifndef WORKER_CORE_RBD_H
 #define WORKER_CORE_RBD_H
 
+#include "atoll/storage/v1/worker.pb-c.h"
 #include "pure/arena.h"
+
+struct worker_rbd_usage {
+    uint64_t stored_bytes;
+    uint64_t avail_bytes; /* without regard to the quota */
+    uint64_t quota_bytes; /* 0: none */
+};
+
+/* Returns the space of a pool and the warnings about it, in the arena. */
+Atoll__Storage__V1__WorkerStatus *worker_rbd_judge(const struct worker_rbd_usage *usage,
+                                                   struct atl_arena *arena);
 
 struct worker_rbd_header {
     bool has_size;

@@ -3,6 +3,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "core/rbd.h"
 #include "drivers/ceph.h"
 #include "drivers/export.h"
 #include "io/loop.h"
@@ -19,9 +20,9 @@ static uint64_t number_at(struct json_object *object, const char *key)
 }
 
 /* Returns -ENOENT until the manager has seen the pool, and after its deletion. */
-static int read_pool_usage(const struct worker_ceph *ceph, Atoll__Storage__V1__WorkerStatus *status)
+static int read_pool_usage(const struct worker_ceph *ceph, struct worker_rbd_usage *usage)
 {
-    const char *command[] = {"{\"prefix\":\"df\",\"format\":\"json\"}"};
+    const char *command[] = {"{\"prefix\":\"df\",\"detail\":\"detail\",\"format\":\"json\"}"};
     char *report = NULL;
     size_t size = 0;
     const int result = RADOS(mon_command)(ceph->cluster, command, 1, NULL, 0, &report, &size, NULL, NULL);
@@ -36,15 +37,15 @@ static int read_pool_usage(const struct worker_ceph *ceph, Atoll__Storage__V1__W
         const char *name = json_object_get_string(json_object_object_get(pool, "name"));
         if (name == NULL || strcmp(name, ceph->pool) != 0)
             continue;
-        pb_storage_worker_status_set_used_bytes(status,
-                                                number_at(json_object_object_get(pool, "stats"), "stored"));
-        pb_storage_worker_status_set_avail_bytes(
-            status, number_at(json_object_object_get(pool, "stats"), "max_avail"));
+        struct json_object *stats = json_object_object_get(pool, "stats");
+        *usage = (struct worker_rbd_usage){.stored_bytes = number_at(stats, "stored"),
+                                           .avail_bytes = number_at(stats, "max_avail"),
+                                           .quota_bytes = number_at(stats, "quota_bytes")};
     }
     json_object_put(root);
     json_tokener_free(tokener);
     RADOS(buffer_free)(report);
-    return status->used_bytes + status->avail_bytes > 0 ? 0 : -ENOENT;
+    return usage->stored_bytes + usage->avail_bytes > 0 ? 0 : -ENOENT;
 }
 
 static enum atl_code check_namespace(const struct worker_call *call, const struct worker_ceph *ceph,
@@ -68,20 +69,20 @@ static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
         code = worker_krbd_load(call, err);
     if (code != ATL_OK)
         return code;
-    Atoll__Storage__V1__WorkerStatus *status = call->out->status = pb_storage_worker_status_new(call->arena);
+    struct worker_rbd_usage usage = {0};
     struct rados_cluster_stat_t whole;
     if (call->settings->data_pool != NULL)
         ceph.pool = call->settings->data_pool;
     if (RADOS(pool_lookup)(ceph.cluster, ceph.pool) < 0)
         return atl_fail(err, ATL_E_IO, "data-pool", "the Ceph pool '%s' does not exist", ceph.pool);
-    const int result = read_pool_usage(&ceph, status);
+    const int result = read_pool_usage(&ceph, &usage);
     if (result == -ETIMEDOUT)
         return worker_ceph_fail(&ceph, result, err);
     if (result != 0) /* this connection may still know a deleted pool */
         worker_ceph_retire();
     if (result != 0 && RADOS(cluster_stat)(ceph.cluster, &whole) == 0)
-        pb_storage_worker_status_set_avail_bytes(status, whole.kb_avail << 10);
-    pb_storage_worker_status_set_total_bytes(status, status->used_bytes + status->avail_bytes);
+        usage.avail_bytes = whole.kb_avail << 10;
+    Atoll__Storage__V1__WorkerStatus *status = call->out->status = worker_rbd_judge(&usage, call->arena);
     pb_storage_worker_status_set_zeroed(status, true);
     pb_storage_worker_status_set_rollback(status, "any");
     pb_storage_worker_status_set_clones(status, true);
