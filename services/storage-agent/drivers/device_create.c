@@ -51,13 +51,22 @@ static enum atl_code read_names(const struct storage_definition *storage, const 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "list", .vmid = plan->volume.vmid, .arena = &arena};
     const enum atl_code code = storage_worker_call(storage, &call, err);
-    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
         storage_disks_mark_used(disks, plan->volume.vmid, without_draft(name));
         if (!plan->next_free && strcmp(name, plan->volume.file) == 0)
             return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, name);
     }
-    return code;
+    for (size_t i = 0; i < call.reply->n_taken; i++) {
+        const char *name = call.reply->taken[i];
+        storage_disks_mark_used(disks, plan->volume.vmid, without_draft(name));
+        if (!plan->next_free && strcmp(name, plan->volume.file) == 0)
+            return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' already exists beside storage '%s'", name,
+                            storage->id);
+    }
+    return ATL_OK;
 }
 
 enum atl_code device_find_name(const struct storage_definition *storage, struct storage_plan *plan,

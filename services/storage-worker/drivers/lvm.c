@@ -107,9 +107,13 @@ enum atl_code worker_lvm_list(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const enum atl_code code = worker_lvm_read(call, &lvs, err);
-    for (size_t i = 0; i < lvs.count; i++)
+    call->out->taken = atl_arena_array(call->arena, char *, lvs.count + 1);
+    for (size_t i = 0; i < lvs.count; i++) {
         if (belongs(call, &lvs.items[i]))
             (void)add_volume(call, &lvs.items[i]);
+        else
+            call->out->taken[call->out->n_taken++] = lvs.items[i].name;
+    }
     return code;
 }
 
