@@ -55,6 +55,7 @@ END
 STORY = "write, snapshot sa, write, clone, back up, rollback sa, delete sa, start, write, stop, move, restore"
 LINKED = "write, stop, template, start, write, snapshot sa, write, rollback sa, start, write"
 PLAIN = "write, clone, back up, write, stop, move, start, write, restore"  # without snapshots
+PLAIN_STOPPED = "write, back up, write, stop, clone, move, start, write, restore"  # a container has no live clone
 ON_LUN = "start, write, write, back up, write, restore, stop, start, write, hibernate, start, write"
 
 
@@ -70,10 +71,11 @@ LIVES = {
     "zfs": Kind({"type": "zfs", "pool": "tank/{}", "portal": SERVER, "target": TARGET, "iscsiprovider": "LIO", "sparse": 1},
                 (f"start, resize, {STORY}",), ()),
     "lvmthin": Kind({"type": "lvmthin", "vgname": "data", "thinpool": "{}"}, (f"start, resize, {STORY}",), (STORY,)),
-    "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}"}, (f"start, resize, {STORY}",), (STORY,)),
-    "cifs": Kind({"type": "cifs", "server": SERVER, "share": "{}", "username": "smb", "password": "secret"},
-                 (f"start, resize, {STORY}",), (PLAIN,)),
-    "lvm": Kind({"type": "lvm", "vgname": "{}"}, (f"start, add disk, resize, move, {PLAIN}",), (PLAIN,)),
+    "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}", "path": "/mnt/nfs/{}"},
+                (f"start, resize, {STORY}",), (STORY,)),
+    "cifs": Kind({"type": "cifs", "server": SERVER, "share": "{}", "username": "smb", "password": "secret",
+                  "path": "/mnt/cifs/{}"}, (f"start, resize, {STORY}",), (PLAIN_STOPPED,)),
+    "lvm": Kind({"type": "lvm", "vgname": "{}"}, (f"start, add disk, resize, move, {PLAIN}",), (PLAIN_STOPPED,)),
     # Atoll creates no LUNs. The VM's disk is on a third storage of this type, and its copies go into folders.
     "iscsi": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
     "iscsidirect": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
@@ -124,7 +126,8 @@ class LabStorages(Folders):
             self.site.shell(node, f"qemu-img convert -U -O raw $(pvesm path {volid}) /srv/flat && cp /srv/flat /pool/flat")
         elif self.kind in ("lvmthin", "lvm"):
             volume = f"{storage if self.kind == 'lvm' else 'data'}/{name}"
-            self.site.shell(node, f"lvchange -ay {volume} && dd if=/dev/{volume} of=/pool/flat bs=1M iflag=direct")
+            read = f"lvchange -ay {volume} && dd if=/dev/{volume} of=/pool/flat bs=1M iflag=direct"
+            self.site.shell(node, f"{read} || {{ {read}; }}")  # the agent deactivates a released volume once
         else:
             self.site.shell(node, f"udevadm settle; dd if=/dev/zvol/tank/{storage}/{name} of=/pool/flat bs=1M iflag=direct")
 

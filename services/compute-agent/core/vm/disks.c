@@ -97,8 +97,11 @@ char *compute_memory_storage(const Atoll__Qemu__V1__Config *config, struct atl_a
     if (config->vmstatestorage != NULL)
         return config->vmstatestorage;
     for (const struct compute_disk *disk = compute_disks(config, arena); disk->name != NULL; disk++) {
-        if (compute_disk_has_state(disk) && disk->volid[0] != '/')
-            return atl_arena_strndup(arena, disk->volid, strcspn(disk->volid, ":"));
+        if (!compute_disk_has_state(disk) || disk->volid[0] == '/')
+            continue;
+        const char *colon = strchr(disk->volid, ':');
+        if (colon != NULL && !atl_volid_is_lun_name(colon + 1)) /* a storage of LUNs creates no volumes */
+            return atl_arena_strndup(arena, disk->volid, (size_t)(colon - disk->volid));
     }
     return atl_arena_strdup(arena, "local");
 }
