@@ -17,6 +17,7 @@ from support.wait import wait_for_api
 VM = 100
 SETUP = "/cluster/ceph/setup"
 WRITE = "head -c 1048576 /dev/urandom | dd of=/dev/vdb conv=fsync"
+COUNT = "echo $n | dd of=/dev/vdb bs=512 seek=$n conv=sync,fsync && echo $n >>/dev/count; sleep 0.1"  # numbers the blocks
 READ = "echo 3 >/proc/sys/vm/drop_caches; md5sum </dev/vdb"
 
 
@@ -32,7 +33,7 @@ class Ceph(unittest.TestCase):
         cls.addClassCleanup(testbed.down)
         testbed.up(3)
         testbed.make_cluster()
-        cls.rest, cls.vm = testbed.rest(3), Vm(testbed, VM, "")
+        cls.rest, cls.vm = testbed.rest(3), Vm(testbed, VM, COUNT)
         cls.rest.put("/cluster/options", ha="tick=3000")  # so that no watchdog resets a slow node
         for node in testbed.numbers():
             attach_trial_disk(testbed.node(node), "first", "6G", cls.addClassCleanup)
@@ -101,12 +102,16 @@ class Ceph(unittest.TestCase):
         self.rest.post("/cluster/ha/resources", sid=f"vm:{VM}")
         wait_for_api("HA to take the guest", LIMIT_S, lambda: [
             row["state"] for row in self.rest.get("/cluster/ha/status/current") if "sid" in row] == ["started"])
-        written = self.vm.run(1, f"{WRITE}; {READ}")
+        self.vm.start_load(1)
+        acknowledged = wait_for_api("some writes", LIMIT_S, lambda: (
+            count := int(self.vm.run(1, "tail -n 1 /dev/count") or 0)) > 8 and count)
         self.testbed.power_off(1)
         node = wait_for_api("the recovery", 4 * LIMIT_S, lambda: next((
             int(row["node"][1:]) for row in self.rest.get("/cluster/resources", type="vm")
             if row["node"] != "n1" and row["status"] == "running"), None), 1)
-        self.assertEqual(self.vm.run(node, READ), written)
+        numbers = [int(line) for line in self.vm.run(node, r"tr -d '\0' </dev/vdb").split()]
+        self.assertEqual(numbers, list(range(1, max(len(numbers), acknowledged) + 1)))
+        self.assertFalse(self.rest.get("/nodes/n2/ceph/cmd-safety", service="node", id="n2", action="stop")["safe"])
         self.assertIn("replace-osd", self.findings()["OSD_DOWN"]["remedy"])
         with self.assertRaisesRegex(TaskError, "not safe to stop osd"):
             self.do("post", "n2/ceph/stop", service="osd")
@@ -125,7 +130,7 @@ class Ceph(unittest.TestCase):
         self.rest.post("/nodes/n1/ceph/osd/0/out")
         with self.assertRaisesRegex(TaskError, "nowhere to go"):
             self.do("delete", "n1/ceph/osd/0")
-        self.do("post", "n1/ceph/osd/0/replace", dev=new)
+        self.assertRegex(self.do("post", "n1/ceph/osd/0/replace", dev=new), r"wiping osd.0 on /dev/\S+ \(6144 MiB\)")
         self.wait_whole()
         self.assertEqual((self.osd_of(1)["id"], self.osd_of(1)["total_space"]), (0, 7 << 30))
         self.assertEqual(len(self.rest.get("/nodes/n1/disks/list", type="unused", skipsmart=1)), 1)
@@ -135,9 +140,11 @@ class Ceph(unittest.TestCase):
         self.wait_whole()
 
     def test_5_noout_follows_a_drain_and_a_maintenance(self) -> None:
-        self.do("post", "n1/drain")
+        self.assertNotIn("do not restart", self.do("post", "n1/drain"))
         self.assertIn("host n1", str(self.rest.get("/cluster/ceph/status")["health"]["checks"]["OSD_FLAGS"]))
         self.testbed.power_off(1)
+        wait_for_api("the loss of osd.0", 2 * LIMIT_S, lambda: self.osd_of(1)["status"] == "down", 1)
+        self.assertIn("not safe", self.testbed.exec(2, "pveceph", "stop", "--service", "osd", check=False).stderr)
         self.testbed.power_on(1)
         self.wait_whole()
         self.rest.post("/cluster/ha/nodes/n1/maintenance")

@@ -52,7 +52,7 @@ def wait_whole() -> None:
 
 
 def read_volume() -> str:
-    return shell("rbd export --no-progress vms/vm-100-disk-0 - | sha256sum")
+    return shell("rm -f /srv/read && rbd export --no-progress vms/vm-100-disk-0 /srv/read && head -c 4M /srv/read | sha256sum")
 
 
 class Ceph(unittest.TestCase):
@@ -68,9 +68,10 @@ class Ceph(unittest.TestCase):
 
     def test_2_osds_share_a_fast_disk(self) -> None:
         do("post", "ceph/osd", dev=FIRST, db_dev=FAST, encrypted=1)
-        do("post", "ceph/osd", dev=SECOND, db_dev=FAST, db_dev_size=1.5, **{"crush-device-class": "ssd"})
+        do("post", "ceph/osd", dev=SECOND, db_dev=FAST, db_dev_size=1.5, wal_dev=FAST, **{"crush-device-class": "ssd"})
         self.assertEqual([do("get", f"ceph/osd/{number}/lv-info", type="db")["lv_size"] for number in (0, 1)],
                          [1 << 30, 3 << 29])
+        self.assertEqual(do("get", "ceph/osd/1/lv-info", type="wal")["lv_size"], 1 << 29)
         self.assertEqual([do("get", f"ceph/osd/{number}/metadata")["osd"]["encrypted"] for number in (0, 1)], [1, 0])
         disks = {row["by_id_link"]: row["osdid"] for row in do("get", "disks/list", skipsmart=1) if "by_id_link" in row}
         self.assertEqual([disks[disk] for disk in DISKS], [0, 1, -1, -1])
@@ -80,11 +81,11 @@ class Ceph(unittest.TestCase):
     def test_3_data_survives_a_reboot(self) -> None:
         do("post", "ceph/pool", name="vms", pg_num=8, add_storages=1)
         do("post", "qemu", vmid=100, scsi0="vms:0.004")
-        shell("head -c 4M /dev/urandom | dd of=$(rbd map vms/vm-100-disk-0) conv=fsync; rbd unmap vms/vm-100-disk-0")
-        written = read_volume()
+        written = shell("set -e; head -c 4M /dev/urandom >/srv/data; device=$(rbd map vms/vm-100-disk-0)\n"
+                        "dd if=/srv/data of=$device bs=1M conv=fsync; rbd unmap $device; sha256sum </srv/data")
         lab.machine(1).reboot()
         # Until then, the monitor repeats what it knew before the reboot.
-        wait_for_api("the OSDs", 1500, lambda: shell("pgrep -c ceph-osd || true") == "2", 10)
+        wait_for_api("the OSDs", 1500, lambda: shell("pgrep -cx ceph-osd || true") == "2", 10)
         wait_whole()
         self.assertEqual(read_volume(), written)
 

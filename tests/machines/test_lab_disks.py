@@ -58,8 +58,13 @@ class Disks(unittest.TestCase):
         do("post", "disks/directory", name="my-files", device=DISKS[4], add_storage=1)
         do("put", "disks/zfs-arc", max=100)
         do("post", "qemu", vmid=100, scsi0="zed:0.01", scsi1="thin:0.01", scsi2="my-files:0.01")
+        self.assertEqual(shell("zfs get -H -o value compression zed"), "zstd")
+        self.assertEqual([row["pool"] for row in do("get", "scan/zfs")], ["zed"])
+        files = "/zed/file /mnt/pve/my-files/file"
+        digests = shell(f"head -c 1M /dev/urandom | tee {files} >/dev/null; sha256sum {files}")
         lab.machine(1).reboot()
-        wait_for_api("the storages", 300, lambda: all(row["active"] for row in do("get", "storage")), 3)
+        wait_for_api("the node", 300, lambda: do("get", "qemu") and all(row["active"] for row in do("get", "storage")), 3)
+        self.assertEqual(shell(f"sha256sum {files}"), digests)
         self.assertEqual(do("get", "disks/zfs-arc")["limit"], 100 << 20)
         for disk, cause in ((DISKS[0], "ZFS pool 'zed'"), (DISKS[3], "holds a storage"), (DISKS[4], "mounted at")):
             with self.assertRaisesRegex(ApiError, cause):
@@ -94,6 +99,19 @@ class Disks(unittest.TestCase):
         do("delete", "qemu/101")
         do("delete", "disks/zfs/vault", **CLEAN)
 
+    def test_a_wide_pool_has_its_layout(self) -> None:
+        do("post", "disks/zfs", name="wide", raidlevel="draid", devices=",".join(DISKS[:4]), **{"draid-config": "data=2,spares=1"})
+        self.assertEqual(groups_of("wide")["draid1:2d:4c:1s-0"], DISKS[:4])
+        do("delete", "disks/zfs/wide", **CLEAN)
+        do("post", "disks/zfs", name="wide", raidlevel="raidz", devices=",".join(DISKS[:3]))
+        if "raidz_expansion" in shell("zpool upgrade -v"):
+            do("post", "disks/zfs/wide/attach", member="raidz1-0", device=DISKS[3])
+            self.assertEqual(groups_of("wide"), {"raidz1-0": DISKS[:4]})
+        else:
+            with self.assertRaisesRegex((ApiError, TaskError), "RAID-Z"):
+                do("post", "disks/zfs/wide/attach", member="raidz1-0", device=DISKS[3])
+        do("delete", "disks/zfs/wide", **CLEAN)
+
     def test_an_old_volume_group_goes_with_its_disk(self) -> None:
         shell(f"vgcreate old {DISKS[5]}; lvcreate -y -L 16M -n data old")
         do("put", "disks/wipedisk", disk=DISKS[5])
@@ -102,4 +120,4 @@ class Disks(unittest.TestCase):
 
 if __name__ == "__main__":
     require_root("disk images of the lab")
-    unittest.main(verbosity=2)
+    unittest.main(verbosity=2, failfast=True)

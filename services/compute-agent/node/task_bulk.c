@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "atoll/ceph/v1/daemon.msg.h"
 #include "atoll/ceph/v1/job.atl.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/node/v1/work.pb-c.h"
@@ -302,6 +303,23 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
     return ATL_OK;
 }
 
+/* Errors are no news here: most nodes have no Ceph. */
+static void warn_if_ceph_needs_node(struct bulk *bulk)
+{
+    Atoll__Ceph__V1__SafetyRequest request = pb_ceph_safety_request();
+    const ProtobufCMessage *output = NULL;
+    request.node = request.id = atl_arena_strdup(&bulk->arena, atl_task_node(bulk->task));
+    pb_ceph_safety_request_set_service(&request, "node");
+    pb_ceph_safety_request_set_action(&request, "stop");
+    if (atl_task_call(bulk->task, &atl_rpc_ceph_v1_Daemons_GetSafety, &request.base, 0, &bulk->arena, &output,
+                      NULL) != ATL_OK)
+        return;
+    const Atoll__Ceph__V1__Safety *safety = (const void *)output;
+    if (!safety->safe)
+        atl_task_warn(bulk->task, "do not restart the node now; the disks on Ceph would stop: %s",
+                      safety->status != NULL ? safety->status : "");
+}
+
 /* Ceph must not copy the data of the node's OSDs while the node restarts. */
 static void announce_restart(struct bulk *bulk)
 {
@@ -330,8 +348,10 @@ static enum atl_code run_bulk_task(struct atl_task *task, const uint8_t *bytes, 
         bulk->reader = atl_task_reader_new(atl_task_state_dir(task));
         code = run_children(bulk, err);
         atl_task_reader_free(bulk->reader);
-        if (code == ATL_OK && spec->expects_restart)
+        if (code == ATL_OK && spec->expects_restart) {
+            warn_if_ceph_needs_node(bulk);
             announce_restart(bulk);
+        }
     }
     atl_arena_done(&bulk->arena);
     atl_free_ptr(&bulk);

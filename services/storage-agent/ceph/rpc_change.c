@@ -137,20 +137,37 @@ static void destroy_rule(struct storage_job *job)
     run(job, STORAGE_CEPH_COMMAND(&job->arena, "osd crush rule rm", {"name", .text = in->name}));
 }
 
-static void ask_safety(struct storage_job *job)
+static void ask_about(struct storage_job *job, const char *kind, const char *ids,
+                      Atoll__Ceph__V1__Safety *safety)
 {
     const Atoll__Ceph__V1__SafetyRequest *in = (const void *)job->input;
     const Atoll__Ceph__V1__Answer *answer = NULL;
-    Atoll__Ceph__V1__Safety *safety = pb_ceph_safety_new(&job->arena);
     job->code = storage_ceph_ask(
-        job->extra,
-        storage_ceph_ask_safety(in->service, in->id, strcmp(in->action, "destroy") == 0, &job->arena),
+        job->extra, storage_ceph_ask_safety(kind, ids, strcmp(in->action, "destroy") == 0, &job->arena),
         &answer, &job->err);
     if (job->code != ATL_OK)
         return;
     pb_ceph_safety_set_safe(safety, answer->result == 0);
     safety->status = answer->message;
+}
+
+static void ask_safety(struct storage_job *job)
+{
+    static const char *const kinds[] = {"osd", "mon", "mds"};
+    const Atoll__Ceph__V1__SafetyRequest *in = (const void *)job->input;
+    const struct storage_ceph *ceph = job->extra;
+    Atoll__Ceph__V1__Safety *safety = pb_ceph_safety_new(&job->arena);
     job->output = &safety->base;
+    if (strcmp(in->service, "node") != 0) {
+        ask_about(job, in->service, in->id, safety);
+        return;
+    }
+    pb_ceph_safety_set_safe(safety, true);
+    for (size_t i = 0; job->code == ATL_OK && safety->safe && i < ATL_COUNT(kinds); i++) {
+        const char *ids = storage_ceph_daemons_of(&ceph->facts, in->id, kinds[i]);
+        if (ids != NULL)
+            ask_about(job, kinds[i], ids, safety);
+    }
 }
 
 void storage_ceph_rpc_change(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -133,6 +133,22 @@ static enum atl_code check_destroyable(struct storage_ceph_op *op, const Atoll__
     return atl_fail(err, cause.code, NULL, "%s", cause.text);
 }
 
+/* The removal reports a node that does not answer. */
+static void name_wiped_disks(struct storage_ceph_op *op, const char *node, uint32_t id)
+{
+    Atoll__Ceph__V1__Report *report = NULL;
+    if (storage_ceph_act(op, node, storage_ceph_order(op, "survey", NULL, NULL), &report, NULL) != ATL_OK ||
+        report->host == NULL)
+        return;
+    for (size_t i = 0; i < report->host->n_disks; i++) {
+        const Atoll__Disk__V1__Disk *disk = report->host->disks[i];
+        for (size_t k = 0; k < disk->n_osdid_list; k++)
+            if (disk->osdid_list[k] == id)
+                atl_task_log(op->task, "wiping osd.%" PRIu32 " on %s (%" PRIu64 " MiB)", id,
+                             disk->by_id_link != NULL ? disk->by_id_link : disk->devpath, disk->size >> 20);
+    }
+}
+
 enum atl_code storage_ceph_destroy_osd(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
@@ -153,7 +169,9 @@ enum atl_code storage_ceph_destroy_osd(struct storage_ceph_op *op, struct atl_er
         return code;
     Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "destroy-osd", "osd", id);
     pb_ceph_job_set_wipes(job, in->cleanup);
-    atl_task_log(op->task, "removing osd.%s from %s%s", id, node, in->cleanup ? ", and wiping its disk" : "");
+    atl_task_log(op->task, "removing osd.%s from %s", id, node);
+    if (in->cleanup)
+        name_wiped_disks(op, node, in->osdid);
     return storage_ceph_clean(op, node, job, err);
 }
 
@@ -298,8 +316,10 @@ enum atl_code storage_ceph_replace_osd(struct storage_ceph_op *op, struct atl_er
         code = check_disks(op, op->node, job, &bytes, err);
     if (code == ATL_OK && strcmp(osd->status, "destroyed") != 0)
         code = retire(op, op->node, osd, id, err);
-    if (code == ATL_OK)
-        code = storage_ceph_act(op, op->node, removal, NULL, err);
+    if (code != ATL_OK)
+        return code;
+    name_wiped_disks(op, op->node, in->osdid);
+    code = storage_ceph_act(op, op->node, removal, NULL, err);
     if (code == ATL_OK)
         code = storage_ceph_add_osds(op, op->node, job, NULL, err);
     return code != ATL_OK ? code : refill(op, id, bytes, err);

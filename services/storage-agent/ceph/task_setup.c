@@ -62,6 +62,33 @@ static enum atl_code await_osds(struct setup_op *setup, struct atl_error *err)
     return storage_ceph_await_osds(setup->op, ids, err);
 }
 
+/* An interrupted run may have left an OSD that looks complete on its disk, but has never started. */
+static enum atl_code await_left_osds(struct storage_ceph_op *op, struct atl_error *err)
+{
+    struct atl_list ids = {0};
+    struct atl_error cause = {0};
+    json_object *osd = NULL;
+    const enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err);
+    if (code != ATL_OK)
+        return code;
+    for (size_t i = 0; (osd = atl_json_at(storage_ceph_fact(op->facts, CEPH_OSD_MAP, "osds"), i)) != NULL;
+         i++)
+        if (atl_json_number(osd, "up_from") == 0)
+            atl_list_add(&ids, storage_ceph_number((uint32_t)atl_json_number(osd, "osd"), op->arena),
+                         op->arena);
+    for (size_t i = 0; i < ids.count; i++) {
+        const char *id = ids.items[i];
+        atl_task_log(op->task, "waiting for osd.%s, which has never started", id);
+        if (storage_ceph_await_osds(op, id, &cause) != ATL_OK)
+            return atl_fail(
+                err, cause.code, NULL,
+                "%s; run 'atoll ceph out %s' and 'atoll ceph destroy-osd %s --cleanup 1', and then the "
+                "setup again",
+                cause.text, id, id);
+    }
+    return ATL_OK;
+}
+
 /* With pg_num_min, the autoscaler does not shrink the empty pool only to grow it again. */
 static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_error *err)
 {
@@ -132,6 +159,8 @@ enum atl_code storage_ceph_setup(struct storage_ceph_op *op, struct atl_error *e
     }
     if (code == ATL_OK)
         code = await_osds(&setup, err);
+    if (code == ATL_OK)
+        code = await_left_osds(op, err);
     for (size_t i = 0; code == ATL_OK && i < op->facts->host_count; i++)
         code = storage_ceph_act(op, op->facts->hosts[i]->node, storage_ceph_order(op, "sync", NULL, NULL),
                                 NULL, err);

@@ -121,6 +121,13 @@ async function drain(node: string): Promise<void> {
     );
 }
 
+/** Returns the warning if Ceph cannot do without the node now. Most clusters have no Ceph, and answer with an error. */
+async function askCeph(node: string): Promise<string> {
+    const question = { node, service: 'node', id: node, action: 'stop' } as const;
+    const answer = await call('GET /nodes/{node}/ceph/cmd-safety', question).catch(() => undefined);
+    return answer && !answer.safe ? ` ${t('cephNeedsNode', { reason: answer.status ?? '' })}` : '';
+}
+
 /** The node stays up if a guest that should move could not. */
 async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void> {
     const count = countRunning(node);
@@ -132,7 +139,8 @@ async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void
     );
     const title = `${t(command)} · ${node}`;
     const text = `${t('stopAllText', { count })} ${t(command === 'reboot' ? 'rebootText' : 'shutdownText')}`;
-    const form = await ask({ title, text, verb: t(command), fields });
+    const warning = otherNodes(node).length > 0 ? await askCeph(node) : '';
+    const form = await ask({ title, text: text + warning, verb: t(command), fields });
     if (!form) return;
     const drainTitle = `${t('drain')} · ${node}`;
     if (form.has('drain') && !(await runTask(drainTitle, call('POST /nodes/{node}/drain', { node })))) return;

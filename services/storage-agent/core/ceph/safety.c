@@ -114,3 +114,17 @@ Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *
         return STORAGE_CEPH_COMMAND(arena, "osd safe-to-destroy", {"ids", .words = ids});
     return STORAGE_CEPH_COMMAND(arena, atl_arena_format(arena, "%s ok-to-stop", kind), {"ids", .words = ids});
 }
+
+const char *storage_ceph_daemons_of(const struct storage_ceph_facts *facts, const char *node,
+                                    const char *kind)
+{
+    const char *prefix = atl_arena_format(facts->arena, "%s.", kind);
+    struct atl_list ids = {0};
+    for (size_t i = 0; i < facts->host_count; i++) {
+        const Atoll__Ceph__V1__Host *host = facts->hosts[i];
+        for (size_t k = 0; strcmp(host->node, node) == 0 && k < host->n_daemons; k++)
+            if (strncmp(host->daemons[k], prefix, strlen(prefix)) == 0)
+                atl_list_add(&ids, host->daemons[k] + strlen(prefix), facts->arena);
+    }
+    return ids.count > 0 ? atl_list_to_text(&ids, facts->arena) : NULL;
+}
