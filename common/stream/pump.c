@@ -1,6 +1,8 @@
 /* Copies bytes in both directions between a stream and a socket. A relay does that in its own thread. */
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,11 +122,20 @@ static enum atl_code read_socket(struct pump *pump, struct atl_error *err)
     return ATL_OK;
 }
 
+/* While it is set, the kernel joins TLS records into large segments. Clearing it sends the rest. */
+static void set_cork(const struct pump *pump, int is_set)
+{
+    (void)setsockopt(pump->stream->fd, IPPROTO_TCP, TCP_CORK, &is_set, sizeof is_set); /* only for speed */
+}
+
 static enum atl_code write_stream(struct pump *pump, struct atl_error *err)
 {
     struct direction *direction = &pump->out;
     enum atl_stream_step step = ATL_STREAM_MOVED;
     short events = 0;
+    const bool has_several = direction->size - direction->from > SSL3_RT_MAX_PLAIN_LENGTH;
+    if (has_several)
+        set_cork(pump, true);
     while (step == ATL_STREAM_MOVED && !is_empty(direction)) { /* a record at a time */
         size_t written = 0;
         step = atl_stream_try_write(pump->stream, direction->bytes + direction->from,
@@ -135,6 +146,8 @@ static enum atl_code write_stream(struct pump *pump, struct atl_error *err)
         atomic_fetch_add(&pump->count->sent, written);
         pump->has_progress = true;
     }
+    if (has_several)
+        set_cork(pump, false);
     if (is_empty(direction) && direction->ended && !direction->closed) {
         step = atl_stream_try_finish(pump->stream, &events);
         direction->closed = step == ATL_STREAM_MOVED;

@@ -99,10 +99,13 @@ static enum atl_code accept_source(struct target *target, struct atl_error *err)
                ? atl_task_write_note(target->worker.task, COMPUTE_REMOTE_NOTE,
                                      compute_remote_offer_to_text(0, &offer, &target->worker.arena), err)
                : report_listening(target, &offer, err);
-    if (code == ATL_OK)
-        code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
-                                           &target->link.stream, err);
-    return code;
+    if (code != ATL_OK)
+        return code;
+    /* libvirt loads while the source connects. The source then learns about a failure. */
+    const enum atl_code opened = compute_vm_task_connect(&target->worker, err);
+    code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
+                                       &target->link.stream, opened == ATL_OK ? err : NULL);
+    return opened != ATL_OK ? opened : code;
 }
 
 /* --- host information --- */
@@ -620,7 +623,7 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, const uint8_t *spec
 {
     TARGET_AT_EXIT struct target target = {0};
     struct compute_vm_task *worker = &target.worker;
-    enum atl_code code = compute_vm_task_init(worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init_offline(worker, task, spec, size, err);
     atl_assert(code != ATL_OK || worker->spec != NULL);
     if (worker->spec != NULL && worker->spec->upid != NULL)
         return compute_move_retry(worker, compute_move_recover_target, COMPUTE_MOVE_FOREVER, err);
