@@ -9,10 +9,10 @@ from pathlib import Path
 
 import support_path  # noqa: F401
 from measure import exit_on_sigterm
-from support import lab_image
 from support.btrfs import mount_btrfs
 from support.lab import Lab
 from support.node import NodeEnv
+from support.storage_lab import StorageLab
 
 HERE = Path(__file__).parent
 MACHINE = """set -e
@@ -21,10 +21,6 @@ vgcreate bench $(losetup -f --show /srv/bench.lvm); lvcreate -L 600M -T bench/th
 pvesm add zfspool zfspool --pool bench --sparse 1 --nodes l1
 pvesm add lvmthin lvmthin --vgname bench --thinpool thin --nodes l1
 """
-
-
-class StorageLab(Lab):
-    IMAGE = lab_image.STORAGE
 
 
 def measure_btrfs(clean_up: contextlib.ExitStack) -> int:

@@ -186,6 +186,8 @@ LONG = {
     "lab.lab_life_cifs": LongTest(1100),
     "lab.lab_life_lvm": LongTest(1100),
     "lab.lab_life_luns": LongTest(1100),
+    "lab.lab_moves": LongTest(1200),
+    "lab.lab_storage_faults": LongTest(900),
     "lab.lab_disks": LongTest(900),
     "lab.lab_ports": LongTest(600, (SDN + "drivers/port_",)),
     "lab.lab_network": LongTest(1200, (SDN + "apply/host/", "deploy/package/node/ifupdown-hook")),

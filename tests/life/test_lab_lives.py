@@ -14,12 +14,12 @@ import steps  # noqa: F401  # before deploy/node, which has a module with this n
 from model import BLOCK, BLOCKS, Life
 from storages import STORAGES, Folders
 from story import tell
-from support import lab_image
 from support.deploy import guests
 from support.lab import Lab
 from support.paths import TOP
 from support.rest import Rest
 from support.skips import require_root
+from support.storage_lab import StorageLab
 from support.testbed import Testbed
 from support.wait import wait_for_api
 from test_whole_life import remove_guests
@@ -81,10 +81,6 @@ LIVES = {
     "iscsidirect": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
 }
 WITH_FILES, WITH_LUN = ("nfs", "cifs"), ("iscsi", "iscsidirect")
-
-
-class StorageLab(Lab):
-    IMAGE = lab_image.STORAGE
 
 
 class Site:

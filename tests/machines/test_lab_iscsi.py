@@ -1,17 +1,12 @@
 #!/usr/bin/python3
 """The kernel's network disks: open-iscsi with multipath, and krbd. The machine is its own target and Ceph cluster."""
 import os
-import shlex
 import unittest
-import uuid
-from typing import Any, cast
 
 import support_path  # noqa: F401
-from support import lab_image
-from support.ceph import PORT, Ceph
 from support.deploy import guests
-from support.lab import Lab
 from support.skips import require_root
+from support.storage_lab import LabCeph, StorageLab
 from support.wait import wait_for
 
 TARGET = "iqn.2026-01.org.example:disks"
@@ -33,44 +28,14 @@ exit
 END
 """
 
-
-class StorageLab(Lab):
-    IMAGE = lab_image.STORAGE
-
-
-lab = cast(Lab, None)
+lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
+do, shell = lab.do, lab.shell
 
 
 def setUpModule() -> None:
-    global lab
-    lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     unittest.addModuleCleanup(lab.down)
     lab.up(1)
     shell(SERVER)
-
-
-def shell(command: str) -> str:
-    return str(lab.machine(1).run(command, timeout=300)).strip()
-
-
-def do(verb: str, path: str, /, **params: Any) -> Any:
-    rest = lab.rest(lab.machine(1))
-    answer = getattr(rest, verb)(path if path.startswith("/") else f"/nodes/l1/{path}", **params)
-    return rest.wait(answer, 400) if str(answer).startswith("UPID:") else answer
-
-
-class LabCeph(Ceph):
-    """Runs in the machine, and ends with it."""
-
-    def __init__(self) -> None:
-        self.folder, self.fsid, self.address, self.monhost = "/srv/ceph", str(uuid.uuid4()), "127.0.0.1", f"127.0.0.1:{PORT}"
-        shell(f"mkdir {self.folder}")
-
-    def run(self, *command: str) -> str:
-        return shell(f"CEPH_CONF={self.folder}/ceph.conf {shlex.join(command)}")
-
-    def start(self, kind: str, name: str) -> None:
-        shell(f"mkdir -p {self.folder}/{kind}; systemd-run ceph-{kind} -f -i {name} -c {self.folder}/ceph.conf")
 
 
 class Kernel(unittest.TestCase):
@@ -91,7 +56,7 @@ class Kernel(unittest.TestCase):
         shell("cmp /srv/data.raw /srv/lun.raw")
 
     def test_guests_use_krbd(self) -> None:
-        ceph = LabCeph()
+        ceph = LabCeph(lab)
         ceph.up()
         do("post", "/storage", storage="ceph", content="images,rootdir", **ceph.add_pool("vms"))
         do("post", "lxc", vmid=102, ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}", rootfs="ceph:0.03", start=1)

@@ -2,14 +2,13 @@
 """The storage types that need a kernel with modules: LVM, LVM-thin, NFS and CIFS. The machine is its own file server."""
 import os
 import unittest
-from typing import Any, cast
+from typing import Any
 
 import support_path  # noqa: F401
-from support import lab_image
 from support.deploy import guests
-from support.lab import Lab
 from support.rest import ApiError
 from support.skips import require_root
+from support.storage_lab import StorageLab
 from support.wait import wait_for
 
 PASSWORD = "a, b=c"
@@ -23,30 +22,14 @@ atoll storage upload local --content vztmpl --filename /share/{os.path.basename(
 head -c 3M /dev/urandom >/srv/data.raw; atoll storage upload local --content import --filename /srv/data.raw
 """
 
-
-class StorageLab(Lab):
-    IMAGE = lab_image.STORAGE
-
-
-lab = cast(Lab, None)
+lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
+do, shell = lab.do, lab.shell
 
 
 def setUpModule() -> None:
-    global lab
-    lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     unittest.addModuleCleanup(lab.down)
     lab.up(1)
     shell(SERVERS)
-
-
-def shell(command: str) -> str:
-    return str(lab.machine(1).run(command, timeout=300)).strip()
-
-
-def do(verb: str, path: str, /, **params: Any) -> Any:
-    rest = lab.rest(lab.machine(1))
-    answer = getattr(rest, verb)(path if path.startswith("/") else f"/nodes/l1/{path}", **params)
-    return rest.wait(answer, 400) if str(answer).startswith("UPID:") else answer
 
 
 class Types(unittest.TestCase):
