@@ -2,6 +2,20 @@
 from support.browser import BrowserCase
 from support.trial_disks import add_trial_disk
 
+OLD, GOOD = (f"/dev/disk/by-id/ata-EXAMPLE_{number}" for number in (1, 2))
+# This kernel has no ZFS. tests/machines/test_lab_disks.py checks the real answers.
+POOLS = [{"name": "vault", "health": "DEGRADED", "size": 4 << 40, "alloc": 1 << 40, "free": 3 << 40}]
+POOL = {"name": "vault", "state": "DEGRADED", "status": "A device has failed.", "action": "Replace it.", "progress": 0.25,
+        "scan": "resilver in progress", "errors": "No known data errors",
+        "children": [{"name": "vault", "msg": "", "children": [{"name": "mirror-0", "state": "DEGRADED", "msg": "", "children": [
+            {"name": OLD, "state": "FAULTED", "read": 3, "msg": "too many errors"},
+            {"name": GOOD, "state": "ONLINE", "msg": ""}]}]}]}
+ANSWER = """const [answers, plain] = [arguments[0], fetch];
+window.fetch = (url, options) => {
+    const data = answers[String(url).split('/disks/')[1]];
+    return data ? Promise.resolve(Response.json({ data })) : plain(url, options);
+};"""
+
 
 class DiskCases(BrowserCase):
     def test_a_wipe_names_what_it_destroys(self) -> None:
@@ -19,3 +33,16 @@ class DiskCases(BrowserCase):
         page.go(f"/node/{env.name}/disks?view=zfs&add=1")
         page.find(f"[name=devices] [value='{disk}']")
         page.inspect("disks-pool-form")
+
+    def test_a_pool_is_drawn_and_its_removal_names_its_disks(self) -> None:
+        page = self.page
+        page.run(ANSWER, {"zfs": POOLS, "zfs/vault": POOL})
+        self.addCleanup(page.open, "/")
+        page.go(f"/node/{self.env.name}/disks?view=zfs")
+        self.assertIn("ata-EXAMPLE_1", page.find(".pool-group .pool-bad", "too many errors").text)
+        page.find(".pool-group .pool-ok", "ata-EXAMPLE_2")
+        page.inspect("disks-pool")
+        page.go(f"/node/{self.env.name}/disks?view=zfs&action=remove&for=vault")
+        page.click("form [type=submit]")
+        page.find("dialog li", OLD)
+        page.find("dialog li", GOOD)

@@ -110,7 +110,7 @@ export function removal(node: string, kind: string, address: (row: Row) => { nam
                 return {
                     title: t('removeQuestion', { name }),
                     verb: t('remove'),
-                    lost: [t('allData')],
+                    lost: [t('allData'), ...[row.device ?? []].flat().map(toText)],
                     typeName: name,
                 };
             },

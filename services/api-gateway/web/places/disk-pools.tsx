@@ -1,4 +1,5 @@
 // The ZFS pools of a node, each with a drawing of its groups and disks.
+import { request } from '../app/api';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { splitList, toText, type Values } from '../core/schema';
@@ -238,10 +239,23 @@ function poolActions(node: string): RowAction[] {
     ];
 }
 
+const disksOf = (member: Member): string[] =>
+    member.children?.length ? member.children.flatMap(disksOf) : [member.name];
+
+/** The question before a removal names the disks. */
+async function readPools(node: string): Promise<Row[]> {
+    const addDisks = async (row: Row) => {
+        const pool = await request<Member>(`GET ${POOL}`, { node, ...byName(row) }).catch(() => undefined);
+        return { ...row, device: pool?.children?.flatMap(disksOf) };
+    };
+    return Promise.all((await request<Row[]>(`GET ${DISKS}/zfs`, { node })).map(addDisks));
+}
+
 export function Pools({ node }: { node: string }) {
     return (
         <Section
             {...kindOf(node, 'zfs')}
+            read={() => readPools(node)}
             columns={['name']}
             layout={(rows, controls) =>
                 rows.map((row) => <Pool key={toText(row.name)} node={node} row={row} controls={controls} />)
