@@ -46,7 +46,7 @@ function Disk({ pool, member }: { pool: string; member: Member }) {
             <div>
                 <Icon name="storage" /> {name.replace(/^\/dev\/(disk\/by-id\/)?|-part1$/g, '')}
             </div>
-            <div class={tone}>{`${t.known(state)} ${msg}`}</div>
+            <div class={tone}>{[t.known(state), msg].filter(Boolean).join(' · ')}</div>
             {errorsOf(member) > 0 && <div class="warn">{t('errors', { read, write, cksum })}</div>}
             <Button refusal={lacks('/', 'Sys.Modify')} onClick={open('replace')}>
                 {t('replace')}
