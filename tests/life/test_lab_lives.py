@@ -7,6 +7,7 @@ import contextlib
 import os
 import shlex
 import sys
+import time
 from typing import Any, NamedTuple, cast
 
 import support_path  # noqa: F401
@@ -26,7 +27,9 @@ from test_whole_life import remove_guests
 from world import CtWorld, VmWorld, World
 
 TARGET, LUN_TARGET, SERVER = "iqn.2026-01.org.example:tank", "iqn.2026-01.org.example:lun", "10.78.0.1"
+# The VMs boot nothing, so their firmware only halts. A real one would keep the machine's processors busy.
 MACHINE = f"""set -e
+head -c 256K /dev/zero | tr '\\0' '\\364' >/usr/share/seabios/bios-256k.bin
 modprobe -a zfs nfsv4 cifs iscsi_tcp; truncate -s 1G /srv/zfs /srv/lvm /srv/one /srv/two
 zpool create tank /srv/zfs; zfs create tank/one; zfs create tank/two
 vgcreate data $(losetup -f --show /srv/lvm); lvcreate -L 300M -T data/one; lvcreate -L 300M -T data/two
@@ -83,14 +86,31 @@ LIVES = {
 WITH_FILES, WITH_LUN = ("nfs", "cifs"), ("iscsi", "iscsidirect")
 
 
+class KeptRest(Rest):
+    """Keeps its connection between close requests, because a TLS handshake takes an emulated machine long."""
+
+    def __init__(self, plain: Rest) -> None:
+        super().__init__(plain.url, token=plain.token, timeout=120)
+        self.link, self.used_at = self.connect(), 0.0
+
+    def raw(self, method: str, path: str, body: Any = None, headers: Any = None, timeout: Any = None) -> Any:
+        if time.monotonic() - self.used_at > 5:  # the gateway closes idle connections
+            self.link.close()
+        self.used_at = 0
+        self.link.request(method, "/api2/json" + path, body=body, headers={**self.headers(method), **(headers or {})})
+        answer = self.link.getresponse()
+        data, self.used_at = answer.read(), time.monotonic()
+        return answer.status, answer.reason, dict(answer.getheaders()), data
+
+
 class Site:
     """The lab, with the methods of a testbed that a life uses."""
 
     def __init__(self, lab: Lab) -> None:
-        self.lab = lab
+        self.lab, self.client = lab, KeptRest(lab.rest(lab.machine(1)))
 
     def rest(self, _node: int) -> Rest:
-        return self.lab.rest(self.lab.machine(1))
+        return self.client
 
     def shell(self, node: int, command: str) -> str:
         return str(self.lab.machine(node).run(command, timeout=900))
@@ -129,7 +149,7 @@ class LabStorages(Folders):
 
 
 class InLab(World):
-    POLL_S, TASK_LIMIT_S = 1.5, 900  # each request costs an emulated machine a TLS handshake
+    POLL_S, TASK_LIMIT_S = 1.5, 900
     NODES = (1,)
 
     def name(self, node: int) -> str:
