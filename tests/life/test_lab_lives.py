@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, cast
 
 import support_path  # noqa: F401
 import steps  # noqa: F401  # before deploy/node, which has a module with this name, is in the path
-from model import BLOCK, BLOCKS, Life
+from model import BLOCK, BLOCKS, Life, Write
 from storages import STORAGES, Folders
 from story import tell
 from support.deploy import guests
@@ -164,7 +164,12 @@ class InLab(World):
 
 
 class LabVms(InLab, VmWorld):
-    pass
+    def write(self, life: Life, write: Write) -> None:
+        """While libvirt reloads a profile of AppArmor, an emulated node takes the VM for hung."""
+        def send() -> bool:
+            VmWorld.write(self, life, write)
+            return True
+        wait_for_api("the write", 120, send, 2)
 
 
 class LabContainers(InLab, CtWorld):
