@@ -108,6 +108,7 @@ LONG = {
     "component.sdn_network": LongTest(30, (SDN,)),
     "component.config_fs": LongTest(50, MOUNT),
     "component.shell_scripts": LongTest(90, ("services/cli/", COMPUTE + "local/", COMPUTE + "core/local/")),
+    "component.storage_health": LongTest(50, (STORAGE + "drivers/dir", STORAGE + "push.c", STORAGE + "worker/health.c")),
     "component.storage_iscsi": LongTest(60, (STORAGE + "drivers/", "services/storage-worker/")),
     "component.storage_rbd": LongTest(100, ("services/storage-worker/",)),
     "component.disks": LongTest(40, (STORAGE + "disks/", "services/storage-worker/disks/")),

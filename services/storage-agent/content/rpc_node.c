@@ -56,6 +56,7 @@ struct status {
     struct storage_usage usage;
     bool is_active;
     char *reason; /* why it is not */
+    int64_t age_s;
     char **warnings;
     size_t warning_count;
 };
@@ -71,6 +72,8 @@ static struct status read_status(struct storage_job *job, const struct storage_d
         storage_driver_require(storage, &driver, &error) == ATL_OK &&
         driver->activate(storage, &error) == ATL_OK &&
         driver->read_usage(storage, &status.usage, &error) == ATL_OK;
+    if (status.is_active && status.usage.answered_at != 0)
+        status.age_s = (atl_clock_monotonic() - status.usage.answered_at) / ATL_SECOND;
     status.reason = status.is_active ? NULL : atl_arena_strdup(&job->arena, error.text);
     for (size_t i = 0; i < ATL_COUNT(status.usage.warnings) && status.usage.warnings[i][0] != '\0'; i++)
         status.warnings[status.warning_count++] = atl_arena_strdup(&job->arena, status.usage.warnings[i]);
@@ -105,6 +108,8 @@ static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
     pb_storage_on_node_row_set_snapshots(row, usage.has_snapshots);
     pb_storage_on_node_row_set_clones(row, usage.has_clones);
     row->reason = status.reason;
+    row->has_age = status.age_s > 0;
+    row->age = status.age_s;
     row->warnings = status.warnings;
     row->n_warnings = status.warning_count;
     pb_storage_on_node_row_set_total(row, (int64_t)usage.total_bytes);
@@ -164,6 +169,8 @@ static void get_status(struct storage_job *job)
     pb_storage_get_status_reply_set_snapshots(reply, usage.has_snapshots);
     pb_storage_get_status_reply_set_clones(reply, usage.has_clones);
     reply->reason = status.reason;
+    reply->has_age = status.age_s > 0;
+    reply->age = status.age_s;
     reply->warnings = status.warnings;
     reply->n_warnings = status.warning_count;
     pb_storage_get_status_reply_set_total(reply, (int64_t)usage.total_bytes);

@@ -47,6 +47,8 @@ enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_f
                         storage->id);
     if (storage_access_of(storage) == STORAGE_MOUNTED && storage_mounted_enter(storage, err) != ATL_OK)
         return ATL_E_STATE;
+    if (dir_check_alive(storage, err) != ATL_OK)
+        return ATL_E_STATE;
     if (storage->mountpoint != NULL && check_mountpoint(storage, err) != ATL_OK)
         return ATL_E_STATE;
     int fd = files_open(storage->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -126,7 +128,7 @@ static enum atl_code create_base_folder(const char *path, struct atl_error *err)
     }
 }
 
-static enum atl_code dir_activate(const struct storage_definition *storage, struct atl_error *err)
+enum atl_code dir_create_folders(const struct storage_definition *storage, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     enum atl_code code = ATL_OK;
@@ -148,8 +150,8 @@ static enum atl_code dir_activate(const struct storage_definition *storage, stru
     return code;
 }
 
-static enum atl_code dir_read_usage(const struct storage_definition *storage, struct storage_usage *ret_usage,
-                                    struct atl_error *err)
+enum atl_code dir_read_space(const struct storage_definition *storage, struct storage_usage *ret_usage,
+                             struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     struct statvfs vfs;

@@ -65,6 +65,19 @@ ATL_MUST_CHECK enum atl_code dir_remove_tree(int fd, const char *name, struct at
 /* Removes a temporary file or folder. Skips a locked file, which a task worker is still using. */
 void dir_remove_leftover(int folder, const char *name);
 
+/* These two block as long as the folder hangs. */
+ATL_MUST_CHECK enum atl_code dir_create_folders(const struct storage_definition *storage,
+                                                struct atl_error *err);
+ATL_MUST_CHECK enum atl_code dir_read_space(const struct storage_definition *storage,
+                                            struct storage_usage *ret_usage, struct atl_error *err);
+
+/* dir_probe.c: the same with a deadline. While the folder is slow, they give its last answer. */
+enum atl_code dir_activate(const struct storage_definition *storage, struct atl_error *err);
+enum atl_code dir_read_usage(const struct storage_definition *storage, struct storage_usage *ret_usage,
+                             struct atl_error *err);
+/* Waits for any answer of the folder, even an error. Errors: ATL_E_STATE it hangs. */
+ATL_MUST_CHECK enum atl_code dir_check_alive(const struct storage_definition *storage, struct atl_error *err);
+
 /* Driver functions in dir_download.c. */
 enum atl_code dir_begin_download(const struct storage_definition *storage, struct storage_slot *ret_slot,
                                  struct atl_error *err);

@@ -39,6 +39,7 @@ struct storage_usage {
     bool needs_lock;
     bool wipes;
     char warnings[4][160]; /* each may be empty */
+    atl_ns answered_at;    /* when the storage gave these figures, on the monotonic clock; 0: now */
 };
 
 struct storage_info {
@@ -127,6 +128,14 @@ struct storage_source {
     size_t lower_count;
     uint64_t image_bytes; /* of a chain; otherwise 0 */
 };
+
+void storage_source_close(struct storage_source *source);
+/* Returns the JSON with which qemu-img opens its descriptor `fd`. backing: "", or from the next function. */
+const char *storage_image_options(enum storage_format format, int fd, const char *backing,
+                                  struct atl_arena *arena);
+/* Appends the base and the lower layers to the descriptors for storage_run(), and returns their options. */
+const char *storage_source_add_backing(const struct storage_source *source, int *fds, unsigned int *fd_count,
+                                       struct atl_arena *arena);
 
 struct storage_replica_driver; /* drivers/replica.h */
 

@@ -8,6 +8,7 @@
 
 #include "atoll/backup/v1/place.msg.h"
 #include "core/secrets.h"
+#include "io/loop.h"
 #include "pure/fnv.h"
 
 enum { DEFAULT_PORT = 8007, CALL_MS = 25000, USAGE_MS = 3000, USAGE_FRESH_S = 5, FAILURE_FRESH_S = 25 };
@@ -132,7 +133,8 @@ static void ask_usage(struct atl_pbs_repository *repository, struct known_usage 
         result->code = atl_pbs_get_status(client, &status, &result->error);
     result->usage = (struct storage_usage){.total_bytes = status.total_bytes,
                                            .used_bytes = status.used_bytes,
-                                           .avail_bytes = status.available_bytes};
+                                           .avail_bytes = status.available_bytes,
+                                           .answered_at = atl_clock_monotonic()};
     bool has_hung = result->code != ATL_OK && now_s() - start > 1;
     result->fresh_until = now_s() + (has_hung ? FAILURE_FRESH_S : USAGE_FRESH_S);
     (void)pthread_mutex_lock(&known_lock);

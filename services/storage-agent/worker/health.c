@@ -95,6 +95,7 @@ static void *run_probe(void *user)
         health->error = error;
         if (code == ATL_OK)
             health->usage = usage_of(reply->status);
+        health->usage.answered_at = health->answered_at;
     }
     (void)pthread_cond_broadcast(&answered);
     (void)pthread_mutex_unlock(&lock);
