@@ -21,7 +21,9 @@ class Strict(loop.Plugin):
         self.request["size_bytes"] = -(-self.request["size_bytes"] // STEP) * STEP
 
     def do_status(self) -> dict[str, Any]:
-        return {"status": {**super().do_status()["status"], "zeroed": False, "rollback": "newest"}}
+        risks = self.root / "warnings"  # a test writes one on each line
+        return {"status": {**super().do_status()["status"], "zeroed": False, "rollback": "newest",
+                           "warnings": risks.read_text().splitlines() if risks.exists() else []}}
 
     def do_create(self) -> dict[str, Any]:
         self.round_size()

@@ -1,6 +1,9 @@
-"""The form that adds a storage, against a real iSCSI target."""
+"""The form that adds a storage, against a real iSCSI target, and the summary of a storage."""
+from pathlib import Path
+
 from support import iscsi
 from support.forms import FormCase
+from support.plugins import install_plugins
 
 
 class StorageForm(FormCase):
@@ -25,3 +28,30 @@ class StorageForm(FormCase):
         self.submit("Add")
         self.addCleanup(self.env.rest.delete, "/storage/san")
         self.assertEqual(self.env.rest.get("/storage/san")["content"], "none")
+
+
+class StorageSummary(FormCase):
+    def wait_for_facts(self, storage: str, **expected: str) -> None:
+        def read() -> dict[str, str]:
+            return dict(self.page.run("return [...document.querySelectorAll('dt')].map("
+                                      "(name) => [name.textContent, name.nextElementSibling.textContent])"))
+        self.page.go(f"/storage/{storage}")
+        self.page.wait(f"{expected} of {storage}", lambda: expected.items() <= read().items())
+
+    def test_a_storage_shows_its_capabilities_and_its_health(self) -> None:
+        env, page, folder = self.env, self.page, Path(self.env.folder, "summary")
+        install_plugins(env.node.state_dir)
+        folder.mkdir()
+        for program in ("strict", "group"):
+            env.rest.post("/storage", storage=program, type="plugin", program=program, path=str(folder),
+                          shared=int(program == "group"))
+            self.addCleanup(env.rest.delete, f"/storage/{program}")
+        self.wait_for_facts("group", **{"Shared": "Yes", "Snapshots": "No", "Linked clones": "No"})
+        self.wait_for_facts("strict", **{"Shared": "No", "Snapshots": "Yes", "Linked clones": "Yes"})
+        self.assertEqual(page.all("#content .note-warn"), [])
+        (folder / "warnings").write_text("the thin pool is 85 % full")
+        page.find("#content .note-warn", "the thin pool is 85 % full")
+        page.inspect("storage-warning")
+        folder.rename(f"{folder}.away")
+        page.find("#content .note-warn", "does not exist")
+        page.gone("dt", "Linked clones")

@@ -6,6 +6,7 @@
 
 #include "atoll/cluster/v1/warnings.msg.h"
 #include "pure/buf.h"
+#include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 
@@ -189,6 +190,19 @@ void compute_host_judge_space(struct compute_host_findings *findings, const stru
             remedy);
 }
 
+void compute_host_add_storage_risk(struct compute_host_findings *findings, const char *storage,
+                                   const char *text)
+{
+    uint32_t hash = ATL_FNV32_INIT;
+    for (const char *at = text; *at != '\0'; at++)
+        if (*at < '0' || *at > '9')
+            hash = atl_fnv32(hash, at, 1);
+    (void)compute_host_add_finding(
+        findings, "storage", atl_arena_format(findings->arena, "%s/%08" PRIx32, storage, hash),
+        atl_arena_format(findings->arena, "Storage %s of node %s: %s.", storage, findings->node, text),
+        "If it lacks space, add some or move disks away. Otherwise repair its disks or paths.");
+}
+
 static int64_t distance(int64_t difference)
 {
     return difference < 0 ? -difference : difference;
@@ -243,6 +257,15 @@ static void continue_warning(Atoll__Cluster__V1__Warning *found, const Atoll__Cl
     pb_cluster_warning_set_unannounced(found, is_news && !found->held);
 }
 
+static bool is_unchecked(const struct compute_host_findings *findings, const Atoll__Cluster__V1__Warning *old)
+{
+    const char *slash = strrchr(old->id, '/');
+    return atl_list_has(&findings->unknown, old->id) || atl_list_has(&findings->unknown, old->kind) ||
+           (slash != NULL && strcmp(old->kind, "storage") == 0 &&
+            atl_list_has(&findings->unknown,
+                         atl_arena_strndup(findings->arena, old->id, (size_t)(slash - old->id))));
+}
+
 Atoll__Cluster__V1__WarningList *compute_host_merge_warnings(const Atoll__Cluster__V1__WarningList *stored,
                                                              const struct compute_host_findings *findings)
 {
@@ -258,8 +281,7 @@ Atoll__Cluster__V1__WarningList *compute_host_merge_warnings(const Atoll__Cluste
         if (old->id == NULL || old->kind == NULL ||
             find_warning(findings->items, findings->count, old->id) != NULL)
             continue;
-        bool is_unknown =
-            atl_list_has(&findings->unknown, old->id) || atl_list_has(&findings->unknown, old->kind);
+        bool is_unknown = is_unchecked(findings, old);
         if ((old->held && !is_unknown) || (old->ended && !old->unannounced))
             continue;
         if (!is_unknown) {

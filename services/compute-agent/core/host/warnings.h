@@ -15,7 +15,8 @@ struct compute_host_findings {
     Atoll__Cluster__V1__Warning **items;
     size_t count;
     size_t capacity;
-    struct atl_list unknown; /* ids, or kinds, that could not be checked; their old warnings stay */
+    struct atl_list
+        unknown; /* kinds, ids or their parents that could not be checked; their old warnings stay */
 };
 
 /* Returns "KIND/NODE/SUBJECT", without the parts that are NULL. */
@@ -43,6 +44,10 @@ struct compute_host_space {
     const char *history;
 };
 void compute_host_judge_space(struct compute_host_findings *findings, const struct compute_host_space *space);
+
+/* Adds a risk that a storage reports. Its id lies below that of the storage, and ignores the numbers. */
+void compute_host_add_storage_risk(struct compute_host_findings *findings, const char *storage,
+                                   const char *text);
 
 struct compute_host_clock {
     const char *node;

@@ -101,6 +101,16 @@ static bool stands_in(struct compute_host *host, const struct compute_host_check
     return true;
 }
 
+/* Each node reports these also for a shared storage, because each has its own paths to it. */
+static void check_risks(struct compute_host_findings *findings, const Atoll__Storage__V1__OnNodeRow *row)
+{
+    if (!row->active)
+        atl_list_add(&findings->unknown, compute_host_warning_id(findings, "storage", row->storage),
+                     findings->arena);
+    for (size_t i = 0; i < row->n_warnings; i++)
+        compute_host_add_storage_risk(findings, row->storage, row->warnings[i]);
+}
+
 static enum atl_code check_storages(struct compute_host *host, struct compute_host_checks *checks,
                                     struct atl_error *err)
 {
@@ -127,6 +137,7 @@ static enum atl_code check_storages(struct compute_host *host, struct compute_ho
         else
             atl_list_add(&findings->unknown, compute_host_warning_id(findings, "storage", row->storage),
                          host->arena);
+        check_risks(&checks->own, row);
         is_own_disk_covered = is_own_disk_covered || (row->active && !row->shared &&
                                                       (uint64_t)row->total == disk.f_blocks * disk.f_frsize);
     }
