@@ -100,6 +100,8 @@ static enum atl_code copy_volume(struct clone_op *op, char *volume, struct atl_e
     request.vmid = worker->vmid;
     pb_storage_copy_volume_request_copy_storage(&request, &worker->arena, storage);
     pb_storage_copy_volume_request_set_purpose(&request, "rootdir");
+    pb_storage_copy_volume_request_set_prefers_folder(&request,
+                                                      !compute_ct_volume_needs_image(&worker->doc, volume));
     pb_storage_copy_volume_request_set_bwlimit_kib_s(&request,
                                                      compute_ct_bandwidth_limit(op->request->bwlimit));
     enum atl_code code = is_remote(op) ? check_shared(op, request.storage, err) : ATL_OK;

@@ -123,6 +123,8 @@ static enum atl_code copy_volume(struct compute_op *op, Atoll__Storage__V1__Copy
     const struct compute_ct_task *worker = op->worker;
     request->volid = compute_ct_slot_volume(&worker->doc, op->disk);
     pb_storage_copy_volume_request_set_purpose(request, "rootdir");
+    pb_storage_copy_volume_request_set_prefers_folder(
+        request, !compute_ct_volume_needs_image(&worker->doc, request->volid));
     return compute_guest_copy_volume(op->guest, request, ret_volid, err);
 }
 

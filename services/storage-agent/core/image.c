@@ -149,3 +149,12 @@ enum atl_code storage_image_read(enum storage_format format, const void *head, s
                         storage_format_to_text(format));
     }
 }
+
+bool storage_image_is_plain_ext4(const uint8_t head[STORAGE_EXT4_HEAD])
+{
+    enum { MAGIC_AT = 1024 + 0x38, STATE_AT = 1024 + 0x3a, INCOMPATIBLE_AT = 1024 + 0x60 };
+    enum { STATE_CLEAN = 1, NEEDS_RECOVERY = 0x04, ENCRYPTED_OR_CASELESS = 0x03 };
+    return head[MAGIC_AT] == 0x53 && head[MAGIC_AT + 1] == 0xef && head[STATE_AT] == STATE_CLEAN &&
+           (head[INCOMPATIBLE_AT] & NEEDS_RECOVERY) == 0 &&
+           (head[INCOMPATIBLE_AT + 2] & ENCRYPTED_OR_CASELESS) == 0;
+}

@@ -26,4 +26,8 @@ struct storage_image {
 ATL_MUST_CHECK enum atl_code storage_image_read(enum storage_format format, const void *head, size_t size,
                                                 struct storage_image *ret_image, struct atl_error *err);
 
+enum { STORAGE_EXT4_HEAD = 2048 };
+/* True if a copy of its files loses nothing: it needs no recovery, and has no encrypted or caseless names. */
+bool storage_image_is_plain_ext4(const uint8_t head[STORAGE_EXT4_HEAD]);
+
 #endif

@@ -112,6 +112,39 @@ void storage_close_fd(int *fd)
     *fd = -1;
 }
 
+void storage_source_close(struct storage_source *source)
+{
+    storage_close_fd(&source->fd);
+    storage_close_fd(&source->base_fd);
+    while (source->lower_count > 0)
+        storage_close_fd(&source->lower_fds[--source->lower_count]);
+}
+
+/* QEMU chooses between a file and a device by the name. */
+const char *storage_image_options(enum storage_format format, int fd, const char *backing,
+                                  struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/%d\"}%s}",
+                            storage_format_to_text(format), fd, backing);
+}
+
+const char *storage_source_add_backing(const struct storage_source *source, int *fds, unsigned int *fd_count,
+                                       struct atl_arena *arena)
+{
+    const char *backing = "";
+    if (source->base_fd >= 0) {
+        backing = atl_arena_format(arena, ",\"backing\":%s",
+                                   storage_image_options(source->base_format, 3 + (int)*fd_count, "", arena));
+        fds[(*fd_count)++] = source->base_fd;
+    }
+    for (size_t i = 0; i < source->lower_count; i++) {
+        backing = atl_arena_format(arena, ",\"backing\":%s",
+                                   storage_image_options(STORAGE_QCOW2, 3 + (int)*fd_count, backing, arena));
+        fds[(*fd_count)++] = source->lower_fds[i];
+    }
+    return backing;
+}
+
 enum atl_code storage_read_image(int fd, enum storage_format format, struct storage_image *ret_image,
                                  struct atl_error *err)
 {

@@ -24,6 +24,7 @@ enum files_operation {
     FILES_REMOVE_TREE,
     FILES_COPY,
     FILES_RUN,
+    FILES_MOUNT_IMAGE,
 };
 
 struct files_pipe {

@@ -14,6 +14,7 @@
 #include "drivers/dir.h"
 #include "files/client.h"
 #include "files/files.h"
+#include "files/mount.h"
 #include "io/descriptors.h"
 #include "io/thread.h"
 #include "pure/codec.h"
@@ -203,6 +204,8 @@ static enum atl_code carry_out(struct operation *operation)
         return run_watched(operation, copy_folder);
     if (request->operation == FILES_REMOVE_TREE && request->name != NULL && count == 1)
         return dir_remove_tree(operation->passed.fds[0], request->name, &operation->error);
+    if (request->operation == FILES_MOUNT_IMAGE && count == 1)
+        return files_mount_image(operation->passed.fds[0], &operation->fd, &operation->error);
     if (request->operation == FILES_MEASURE && count == 1) {
         pb_storage_files_reply_set_bytes(&operation->reply,
                                          storage_folder_copy_measure(operation->passed.fds[0]));

@@ -1,10 +1,13 @@
 /* Full copies, base volumes, linked clones and renames; see volume.proto. */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/chain.h"
+#include "files/mount.h"
 #include "transfer/copy_job.h"
 #include "transfer/run.h"
 #include "volumes/snapshot_view.h"
@@ -17,45 +20,31 @@ struct clone_op {                             /* in the arena of the copy */
     struct storage_volume volume;
     const char *snapshot;
     uint64_t used_bytes;
+    bool prefers_folder;
     struct storage_alloc_options options;
 };
-
-/* QEMU chooses between a file and a device by the name. */
-static const char *image_options(enum storage_format format, int fd, const char *backing,
-                                 struct atl_arena *arena)
-{
-    return atl_arena_format(arena, "{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/%d\"}%s}",
-                            storage_format_to_text(format), fd, backing);
-}
 
 /* The file of the source is the overlay on top of its bytes; see snapshot_view.h. */
 static const char *view_options(int view_fd, const char *backing, struct atl_arena *arena)
 {
-    const char *bytes = atl_arena_format(arena, ",\"backing\":%s", image_options(STORAGE_RAW, 3, "", arena));
+    const char *bytes =
+        atl_arena_format(arena, ",\"backing\":%s", storage_image_options(STORAGE_RAW, 3, "", arena));
     return atl_arena_format(arena, "{\"driver\":\"qcow2\",\"file\":%s%s}",
-                            image_options(STORAGE_QCOW2, view_fd, bytes, arena), backing);
+                            storage_image_options(STORAGE_QCOW2, view_fd, bytes, arena), backing);
 }
 
 static enum atl_code run_convert(struct storage_copy *copy, const struct storage_source *source, int view)
 {
     const struct clone_op *op = copy->op;
     struct atl_arena *arena = &copy->arena;
-    const char *backing = "";
-    if (source->base_fd >= 0)
-        backing =
-            atl_arena_format(arena, ",\"backing\":%s", image_options(source->base_format, 5, "", arena));
     const char *argv[16] = {"qemu-img", "convert",
                             "-p",       atl_arena_format(arena, "-r%" PRIu64, copy->limit_bytes_s),
                             "-O",       storage_format_to_text(copy->slot.volume.format)};
     size_t count = 6 + storage_copy_target_options(copy, argv + 6);
-    int fds[4 + STORAGE_LAYERS_MAX] = {source->fd, copy->slot.fd, source->base_fd};
-    unsigned int fd_count = source->base_fd >= 0 ? 3 : 2;
-    for (size_t i = 0; i < source->lower_count; i++) {
-        backing = atl_arena_format(arena, ",\"backing\":%s",
-                                   image_options(STORAGE_QCOW2, 3 + (int)fd_count, backing, arena));
-        fds[fd_count++] = source->lower_fds[i];
-    }
-    const char *image = image_options(op->volume.format, 3, backing, arena);
+    int fds[4 + STORAGE_LAYERS_MAX] = {source->fd, copy->slot.fd};
+    unsigned int fd_count = 2;
+    const char *backing = storage_source_add_backing(source, fds, &fd_count, arena);
+    const char *image = storage_image_options(op->volume.format, 3, backing, arena);
     if (source->snapshot != NULL)
         argv[count++] = "-U"; /* a running guest does not change its snapshots */
     if (view >= 0) {
@@ -96,10 +85,35 @@ static enum atl_code pack_folder(struct storage_copy *copy, int folder,
                                     control, &copy->err);
 }
 
+/* Copies the files of an image. Its empty lost+found would belong to no user of the container. */
+static enum atl_code unpack_image(struct storage_copy *copy, int image)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    struct statvfs space;
+    enum atl_code code = files_mount_image(image, &folder, &copy->err);
+    if (code != ATL_OK)
+        return code;
+    if (fstatvfs(folder, &space) != 0)
+        return storage_folder_copy_fail(&copy->err, NULL);
+    struct storage_folder_copy folder_copy = {.cancel = &copy->cancel,
+                                              .progress = &copy->progress,
+                                              .total_bytes =
+                                                  (space.f_blocks - space.f_bfree) * space.f_frsize,
+                                              .limit_bytes_s = copy->limit_bytes_s};
+    code = copy->driver->check_copy(copy->storage, -1, folder_copy.total_bytes, &copy->err);
+    if (code == ATL_OK)
+        code = storage_folder_copy(&folder_copy, folder, copy->slot.fd, &copy->err);
+    if (code == ATL_OK)
+        (void)files_unlinkat(copy->slot.fd, "lost+found", AT_REMOVEDIR); /* only if it is empty */
+    return code;
+}
+
 static enum atl_code copy_data(struct storage_copy *copy, const struct storage_source *source)
 {
     const struct clone_op *op = copy->op;
     enum storage_format format = op->volume.format;
+    if (format != STORAGE_SUBVOL && copy->slot.volume.format == STORAGE_SUBVOL)
+        return unpack_image(copy, source->fd);
     struct storage_folder_copy folder_copy = {.cancel = &copy->cancel,
                                               .progress = &copy->progress,
                                               .total_bytes = storage_folder_copy_measure(source->fd),
@@ -125,14 +139,6 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
                        : convert_image(copy, source);
 }
 
-static void close_source(struct storage_source *source)
-{
-    storage_close_fd(&source->fd);
-    storage_close_fd(&source->base_fd);
-    while (source->lower_count > 0)
-        storage_close_fd(&source->lower_fds[--source->lower_count]);
-}
-
 static void clone_volume(struct storage_copy *copy)
 {
     const struct clone_op *op = copy->op;
@@ -140,7 +146,7 @@ static void clone_volume(struct storage_copy *copy)
     enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, &copy->err);
     if (code == ATL_OK)
         code = copy_data(copy, &source);
-    close_source(&source);
+    storage_source_close(&source);
     if (code == ATL_OK)
         code = copy->driver->commit(copy->storage, &copy->slot, &copy->err);
     if (code != ATL_OK)
@@ -159,8 +165,40 @@ static enum atl_code measure_snapshot(const struct clone_op *op, uint64_t *size_
         *size_bytes = (uint64_t)end;
     if (code == ATL_OK && source.snapshot != NULL)
         code = storage_snapshot_view_measure(source.fd, source.snapshot, size_bytes, err);
-    close_source(&source);
+    storage_source_close(&source);
     return code;
+}
+
+/* The copy reports a source that cannot be opened. */
+static bool has_plain_ext4(const struct clone_op *op)
+{
+    uint8_t head[STORAGE_EXT4_HEAD];
+    struct storage_source source = {.fd = -1, .base_fd = -1};
+    const bool is_read =
+        op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, NULL) == ATL_OK &&
+        pread(source.fd, head, sizeof head, 0) == (ssize_t)sizeof head;
+    storage_source_close(&source);
+    return is_read && storage_image_is_plain_ext4(head);
+}
+
+/* The volume of a container keeps its size: as a folder if the storage has quotas, and otherwise as an image.
+ */
+static enum atl_code choose_kind(struct storage_copy *copy, bool *ret_changes, struct atl_error *err)
+{
+    struct clone_op *op = copy->op;
+    struct storage_usage usage = {0};
+    const bool is_folder = op->volume.format == STORAGE_SUBVOL;
+    const bool may_change = is_folder || (op->prefers_folder && op->volume.format == STORAGE_RAW &&
+                                          (copy->storage->formats & 1U << STORAGE_SUBVOL) != 0);
+    if (!may_change || copy->size_bytes == 0 || !op->options.format_is_wish)
+        return ATL_OK;
+    const enum atl_code code = copy->driver->read_usage(copy->storage, &usage, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_changes = is_folder ? !usage.has_quotas : usage.has_quotas && has_plain_ext4(op);
+    if (*ret_changes)
+        op->options.format = storage_format_to_text(is_folder ? STORAGE_RAW : STORAGE_SUBVOL);
+    return ATL_OK;
 }
 
 static void prepare_clone(struct storage_job *job)
@@ -169,7 +207,7 @@ static void prepare_clone(struct storage_job *job)
     struct clone_op *op = copy->op;
     struct storage_info info = {0};
     struct storage_plan plan = {0};
-    struct storage_usage usage = {0};
+    bool changes_kind = false;
     const enum storage_access access = storage_access_of(copy->storage);
     job->code = op->driver->inspect(op->storage, &op->volume, &info, &job->err);
     if (job->code == ATL_OK && op->snapshot != NULL &&
@@ -179,16 +217,11 @@ static void prepare_clone(struct storage_job *job)
     op->used_bytes = info.used_bytes;
     if (job->code == ATL_OK)
         job->code = copy->driver->activate(copy->storage, &job->err);
-    const bool has_quota =
-        op->volume.format == STORAGE_SUBVOL && info.size_bytes > 0 && op->options.format_is_wish;
-    if (job->code == ATL_OK && has_quota)
-        job->code = copy->driver->read_usage(copy->storage, &usage, &job->err);
-    const bool is_packed = has_quota && !usage.has_quotas;
-    if (is_packed)
-        op->options.format = storage_format_to_text(STORAGE_RAW);
+    if (job->code == ATL_OK)
+        job->code = choose_kind(copy, &changes_kind, &job->err);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(copy->storage, &op->options, &plan, &job->err);
-    if (job->code == ATL_OK && !is_packed &&
+    if (job->code == ATL_OK && !changes_kind &&
         (plan.volume.format == STORAGE_SUBVOL) != (op->volume.format == STORAGE_SUBVOL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");
@@ -219,6 +252,7 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
     op->storage = storage_config_find(&copy->config, volume->storage);
     op->driver = storage_driver_find(op->storage->type_name);
     op->snapshot = params->snapshot != NULL ? atl_arena_strdup(&copy->arena, params->snapshot) : NULL;
+    op->prefers_folder = params->prefers_folder && strcmp(params->purpose, "rootdir") == 0;
     op->options = (struct storage_alloc_options){
         .vmid = params->vmid,
         .name = params->name != NULL ? atl_arena_strdup(&copy->arena, params->name) : NULL,

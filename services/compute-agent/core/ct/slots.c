@@ -74,6 +74,23 @@ char *compute_ct_slot_volume(const struct compute_ct_doc *doc, const char *name)
     return NULL;
 }
 
+static bool has_user_quota(const Atoll__Lxc__V1__Config *config, const char *volume)
+{
+    const Atoll__Lxc__V1__Rootfs *rootfs = config->rootfs;
+    for (size_t i = 0; i < config->n_mp; i++) {
+        const Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL && mp->quota && mp->volume != NULL && strcmp(mp->volume, volume) == 0)
+            return true;
+    }
+    return rootfs != NULL && rootfs->quota && rootfs->volume != NULL && strcmp(rootfs->volume, volume) == 0;
+}
+
+bool compute_ct_volume_needs_image(const struct compute_ct_doc *doc, const char *volume)
+{
+    return has_user_quota(doc->now->config, volume) ||
+           (doc->pending != NULL && has_user_quota(doc->pending->config, volume));
+}
+
 static size_t count_uses(const Atoll__Lxc__V1__Config *config, const char *volume, struct atl_arena *arena)
 {
     size_t count = 0;

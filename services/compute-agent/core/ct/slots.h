@@ -20,6 +20,9 @@ struct compute_ct_slot *compute_ct_slots_mounted(const Atoll__Lxc__V1__Config *c
 /* Returns the volume of a slot, or NULL. */
 char *compute_ct_slot_volume(const struct compute_ct_doc *doc, const char *name);
 
+/* True if a current or pending mount of the volume has the option `quota`, which a folder lacks. */
+bool compute_ct_volume_needs_image(const struct compute_ct_doc *doc, const char *volume);
+
 /* Lists the volumes that any section names, NULL-terminated and without repetitions. */
 char **compute_ct_doc_volumes(const struct compute_ct_doc *doc, size_t *ret_count);
 /* Returns the first snapshot that has the volume, or NULL. */

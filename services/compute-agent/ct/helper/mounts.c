@@ -1,12 +1,10 @@
 /* Mounts a container's volumes in a private mount namespace. */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/loop.h>
 #include <linux/openat2.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -14,9 +12,10 @@
 
 #include "ct/helper/helper.h"
 #include "io/fs.h"
+#include "io/loop_device.h"
 #include "io/process.h"
 
-enum { LOOP_TRIES = 64, PATH_BYTES = 4096 };
+enum { PATH_BYTES = 4096 };
 
 enum atl_code compute_ct_mounts_isolate(struct atl_error *err)
 {
@@ -56,29 +55,8 @@ int compute_ct_loop_attach(const char *source, bool ro, char *device, size_t siz
         (void)atl_fail(err, ATL_E_IO, NULL, "cannot open the volume '%s': %s", source, strerror(errno));
         return -1;
     }
-    ATL_CLOSE_AT_EXIT int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    if (control < 0) {
-        (void)atl_fail(err, ATL_E_IO, NULL, "this machine has no loop devices: %s", strerror(errno));
-        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
-        return -1;
-    }
-    for (int i = 0; i < LOOP_TRIES; i++) {
-        int number = ioctl(control, LOOP_CTL_GET_FREE);
-        if (number < 0)
-            break;
-        (void)snprintf(device, size, "/dev/loop%d", number);
-        ATL_CLOSE_AT_EXIT int loop = open(device, (ro ? O_RDONLY : O_RDWR) | O_CLOEXEC);
-        struct loop_config config = {.fd = (__u32)file};
-        config.info.lo_flags = LO_FLAGS_AUTOCLEAR | (ro ? LO_FLAGS_READ_ONLY : 0);
-        (void)atl_copy((char *)config.info.lo_file_name, sizeof config.info.lo_file_name,
-                       source); /* for display only */
-        if (loop >= 0 && ioctl(loop, LOOP_CONFIGURE, &config) == 0)
-            return ATL_STEAL_FD(loop);
-        if (errno != EBUSY && errno != ENXIO && errno != ENOENT)
-            break; /* retry only if another process took the device */
-    }
-    (void)atl_fail(err, ATL_E_IO, NULL, "cannot attach '%s' to a loop device: %s", source, strerror(errno));
-    return -1;
+    atl_assert(size >= ATL_LOOP_DEVICE_PATH);
+    return atl_loop_device_attach(file, source, device, err);
 }
 
 static enum atl_code mount_image(const Atoll__Lxc__V1__Mount *mount_, const char *target,
