@@ -89,6 +89,16 @@ bool atl_storage_type_is_shared(const char *type)
     return false;
 }
 
+bool atl_storage_type_has_devices(const char *type)
+{
+    static const char *const types[] = {"iscsi",  "iscsidirect", "lvm", "lvmthin",
+                                        "plugin", "rbd",         "zfs", "zfspool"};
+    for (size_t i = 0; i < ATL_COUNT(types); i++)
+        if (strcmp(type, types[i]) == 0)
+            return true;
+    return false;
+}
+
 const char *atl_storage_type_stream(const char *type)
 {
     if (strcmp(type, "zfspool") == 0)

@@ -16,9 +16,10 @@ atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c content/rpc_copy.c content/rpc_stream.c
   content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c content/task_native.c
   transfer/copy_job.c transfer/rpc_import.c transfer/rpc_move.c transfer/wire.c transfer/streams.c transfer/pump.c
+  transfer/rpc_conversions.c transfer/send_raw.c
   volumes/rpc_alloc.c volumes/rpc_check.c volumes/rpc_clone.c volumes/rpc_path.c volumes/rpc_replica.c
   volumes/rpc_snapshot.c volumes/rpc_volume.c volumes/snapshot_view.c volumes/task_volume.c
-  LIBS storage_agent_drivers atl_store_client atl_stream atl_block_digest)
+  LIBS storage_agent_drivers atl_store_client atl_stream atl_block_digest atl_nbd)
 target_sources(storage_agent_core PRIVATE core/lock.c core/chain.c core/history.c core/identity.c)
 target_sources(storage_agent_drivers PRIVATE worker/lock.c drivers/group.c drivers/chain.c drivers/chain_snapshot.c
   drivers/chain_volume.c files/client.c files/files.c files/mount.c drivers/btrfs.c drivers/device_replica.c)

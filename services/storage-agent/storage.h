@@ -144,8 +144,9 @@ void storage_serve_scans(struct storage_agent *agent);    /* worker/rpc_scan.c *
 void storage_serve_storage(struct storage_agent *agent);
 void storage_serve_locks(struct storage_agent *agent); /* worker/rpc_lock.c */
 void storage_serve_volumes(struct storage_agent *agent);
-void storage_serve_backups(struct storage_agent *agent); /* backup/rpc_places.c */
-void storage_serve_check(struct storage_agent *agent);   /* rpc_check.c */
+void storage_serve_conversions(struct storage_agent *agent); /* transfer/rpc_conversions.c */
+void storage_serve_backups(struct storage_agent *agent);     /* backup/rpc_places.c */
+void storage_serve_check(struct storage_agent *agent);       /* rpc_check.c */
 
 void storage_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user);

@@ -130,6 +130,7 @@ LONG = {
     "testbed.backup_moves": LongTest(220, (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c")),
     "testbed.ceph": LongTest(700, CEPH),
     "testbed.cluster": LongTest(480, (CONFIG + "cluster/", "common/member/")),
+    "testbed.conversions": LongTest(90, (STORAGE + "transfer/", STORAGE + "files/", COMPUTE + "move/")),
     "testbed.copy_volume": LongTest(30, (STORAGE + "content/task_copy.c", STORAGE + "transfer/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.failover": LongTest(200, (*HA, OPERATION, COMPUTE + "disks/", COMPUTE + "replica/")),

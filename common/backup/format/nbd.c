@@ -5,10 +5,13 @@
 
 #include "pure/big_endian.h"
 
-#define OPTION_MAGIC UINT64_C(0x49484156454f5054)
+#define OPTION_MAGIC    UINT64_C(0x49484156454f5054)
+#define SERVER_MAGIC    UINT64_C(0x4e42444d41474943)
+#define OLD_STYLE_MAGIC UINT64_C(0x420281861253)
 
 enum { REQUEST_MAGIC = 0x25609513, REPLY_MAGIC = 0x67446698, CHUNK_MAGIC = 0x668e33ef };
 enum { COMMAND_READ = 0, COMMAND_STATUS = 7, CHUNK_DATA = 1, CHUNK_STATUS = 5, CHUNK_HEAD = 20 };
+enum { COMMAND_WRITE = 1, COMMAND_WRITE_ZEROS = 6, EXPORT_HAS_FLAGS = 1, EXPORT_WRITES_ZEROS = 1 << 6 };
 enum { FLAG_DONE = 1, STATE_HOLE = 1 };
 
 bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD], struct atl_nbd_option *ret_option)
@@ -96,4 +99,21 @@ void atl_nbd_status_encode(const struct atl_nbd_read *range, uint32_t extent_byt
     atl_big_endian_put(ret_reply + CHUNK_HEAD, 4, ATL_NBD_ALLOCATION_ID);
     atl_big_endian_put(ret_reply + CHUNK_HEAD + 4, 4, extent_bytes);
     atl_big_endian_put(ret_reply + CHUNK_HEAD + 8, 4, is_hole ? STATE_HOLE : 0);
+}
+
+void atl_nbd_sink_greeting_encode(uint64_t disk_bytes, uint8_t ret_greeting[ATL_NBD_SINK_GREETING])
+{
+    memset(ret_greeting, 0, ATL_NBD_SINK_GREETING);
+    atl_big_endian_put(ret_greeting, 8, SERVER_MAGIC);
+    atl_big_endian_put(ret_greeting + 8, 8, OLD_STYLE_MAGIC);
+    atl_big_endian_put(ret_greeting + 16, 8, disk_bytes);
+    atl_big_endian_put(ret_greeting + 24, 4, EXPORT_HAS_FLAGS | EXPORT_WRITES_ZEROS);
+}
+
+bool atl_nbd_write_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                          struct atl_nbd_read *ret_range, bool *ret_is_zeros)
+{
+    *ret_is_zeros = decode_range(request, COMMAND_WRITE_ZEROS, disk_bytes, ret_range);
+    return (*ret_is_zeros || decode_range(request, COMMAND_WRITE, disk_bytes, ret_range)) &&
+           ret_range->size == ret_range->disk_size;
 }

@@ -1,4 +1,4 @@
-/* Parses the messages that a client sends to a read-only NBD server. Pure. */
+/* Parses the messages that a client sends to an NBD server. Pure. */
 #ifndef ATL_BACKUP_FORMAT_NBD_H
 #define ATL_BACKUP_FORMAT_NBD_H
 
@@ -55,5 +55,14 @@ ATL_MUST_CHECK bool atl_nbd_status_decode(const uint8_t request[ATL_NBD_REQUEST]
  */
 void atl_nbd_status_encode(const struct atl_nbd_read *range, uint32_t extent_bytes, bool is_hole,
                            uint8_t ret_reply[ATL_NBD_STATUS_REPLY]);
+
+/* --- a server that only takes writes --- */
+
+enum { ATL_NBD_SINK_GREETING = 152 };
+/* The old style of greeting, after which the requests begin at once. It offers to write zeros. */
+void atl_nbd_sink_greeting_encode(uint64_t disk_bytes, uint8_t ret_greeting[ATL_NBD_SINK_GREETING]);
+/* Returns false unless the request writes within the disk. The data follows, unless it is zeros. */
+ATL_MUST_CHECK bool atl_nbd_write_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                                         struct atl_nbd_read *ret_range, bool *ret_is_zeros);
 
 #endif

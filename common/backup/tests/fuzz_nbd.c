@@ -9,6 +9,8 @@ static void check_request(const uint8_t *request, uint64_t disk_bytes)
 {
     struct atl_nbd_read read;
     uint8_t reply[ATL_NBD_REPLY];
+    if (atl_nbd_write_decode(request, disk_bytes, &read, &(bool){false}))
+        atl_assert(read.size > 0 && read.offset < disk_bytes && read.size <= disk_bytes - read.offset);
     if (atl_nbd_status_decode(request, disk_bytes, &read))
         atl_assert(read.size > 0 && read.offset < disk_bytes && read.disk_size <= disk_bytes - read.offset);
     if (!atl_nbd_read_decode(request, disk_bytes, &read))

@@ -90,20 +90,31 @@ enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, co
     return ATL_OK;
 }
 
+/* The volume keeps this name if it is free on the target. An image has neither "subvol" nor its extension. */
+static char *choose_name(const struct compute_ct_move *move, struct atl_arena *arena)
+{
+    const char *name = strrchr(move->volid, strchr(move->volid, '/') != NULL ? '/' : ':') + 1;
+    if (!move->as_image)
+        return atl_arena_strdup(arena, name);
+    const char *rest = name + strcspn(name, "-");
+    return atl_arena_format(arena, "%s%.*s", strncmp(name, "base", strlen("base")) == 0 ? "base" : "vm",
+                            (int)strcspn(rest, "."), rest);
+}
+
 static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const struct compute_ct_move *move,
                                        const char *snapshot,
                                        const Atoll__Storage__V1__ReceiveReply **ret_reply,
                                        struct atl_error *err)
 {
     struct atl_arena *arena = &move_op->worker->arena;
-    const char *name = strrchr(move->volid, strchr(move->volid, '/') != NULL ? '/' : ':') + 1;
     const ProtobufCMessage *output = NULL;
     Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
     request.storage = atl_arena_strdup(arena, move->to_storage);
     request.vmid = move_op->worker->vmid;
     pb_storage_receive_request_set_purpose(&request, "rootdir");
     request.format = atl_arena_strdup(arena, move->format);
-    request.name = atl_arena_strdup(arena, name);
+    request.name = choose_name(move, arena);
+    request.as_image = request.has_as_image = move->as_image;
     request.stream = request.has_stream = move->stream != NULL;
     request.size_bytes = move->size_bytes;
     pb_storage_receive_request_set_used_bytes(&request, move->used_bytes);

@@ -74,6 +74,9 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
         .stream = reply->stream,
         .takes_snapshots = reply->has_takes_snapshots ? reply->takes_snapshots : reply->n_format > 1,
         .avail_bytes = reply->has_avail_bytes ? reply->avail_bytes : 0};
+    if (ret->usable && compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Conversions_ListReceivable,
+                                                   &request.base, false, &output, NULL) == ATL_OK)
+        ret->packs_folders = ((const Atoll__Storage__V1__ReceivableFormats *)output)->packs_folders;
     return ATL_OK;
 }
 
@@ -152,12 +155,31 @@ static void check_snapshots(struct compute_ct_move_op *move_op, const struct com
                 (storage->stream == NULL || strcmp(move->stream, storage->stream) != 0))
                 move->stream = NULL;
             const char *snapshot = compute_ct_move_snapshots(&move_op->worker->doc, move)[0];
-            if (snapshot != NULL && !storage->takes_snapshots)
+            if (snapshot != NULL && (!storage->takes_snapshots || move->as_image))
                 atl_errors_add(errors, move->name,
                                "snapshot '%s' cannot be migrated to storage '%s'; delete the snapshot first",
                                snapshot, storage->storage);
         }
     }
+}
+
+/* A folder without a quota has no size for its image. */
+static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
+                                 struct atl_error *err)
+{
+    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    const ProtobufCMessage *output = NULL;
+    if (!move->as_image || move->size_bytes > 0)
+        return ATL_OK;
+    pb_storage_path_request_set_volid(&request, move->volid);
+    const enum atl_code code =
+        atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Conversions_MeasureFolder, &request.base, 0,
+                      &move_op->worker->arena, &output, err);
+    if (code != ATL_OK)
+        return code;
+    move->used_bytes = ((const Atoll__Storage__V1__FolderMeasure *)output)->used_bytes;
+    move->size_bytes = compute_ct_move_image_bytes(move->used_bytes);
+    return ATL_OK;
 }
 
 /* Runs all checks without changing anything. */
@@ -179,6 +201,9 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
         code = survey_target(move_op, &target, err);
     if (code == ATL_OK)
         code = compute_ct_move_list_target(move_op, &move_op->keep, err);
+    compute_ct_move_match_formats(move_op->moves, move_op->count, &target);
+    for (size_t i = 0; i < move_op->count && code == ATL_OK; i++)
+        code = choose_size(move_op, &move_op->moves[i], err);
     if (code != ATL_OK)
         return code;
     compute_ct_move_check(&move_op->worker->doc, move_op->moves, move_op->count, &target, errors);

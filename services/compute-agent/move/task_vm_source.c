@@ -318,7 +318,7 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     planned->name = atl_arena_strdup(arena, volume->name);
     planned->volid = atl_arena_strdup(arena, volume->volid);
     planned->storage = atl_arena_strdup(arena, volume->to_storage);
-    planned->format = volume->format != NULL ? atl_arena_strdup(arena, volume->format) : NULL;
+    pb_qemu_moving_copy_format(planned, arena, volume->as_raw ? "raw" : volume->format);
     planned->path = volume->path != NULL ? atl_arena_strdup(arena, volume->path) : NULL;
     planned->size_bytes = volume->size_bytes;
     planned->has_used_bytes = volume->used_bytes > 0;
@@ -397,6 +397,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
         if (!volume->is_path && volume->generation == NULL)
             atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid,
                          volume->move == COMPUTE_MOVE_RECREATE ? "recreated"
+                         : volume->as_raw                      ? "converted to raw"
                                                                : compute_move_to_text(volume->move));
     }
     if (source->input.running)

@@ -127,6 +127,12 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
     info->stream = reply->stream;
     info->format = reply->format;
     info->n_format = reply->n_format;
+    if (info->usable && atl_task_call(target->worker.task, &atl_rpc_storage_v1_Conversions_ListReceivable,
+                                      &request.base, 0, &target->worker.arena, &output, NULL) == ATL_OK) {
+        const Atoll__Storage__V1__ReceivableFormats *receivable = (const void *)output;
+        info->format = receivable->format;
+        info->n_format = receivable->n_format;
+    }
     info->has_avail_bytes = reply->has_avail_bytes;
     info->avail_bytes = reply->avail_bytes;
     *ret_info = info;

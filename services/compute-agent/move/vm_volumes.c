@@ -37,13 +37,17 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
     return code;
 }
 
-/* The volume keeps this name if it is free on the target. */
-static char *file_name(struct compute_vm_task *worker, const char *volid)
+/* The volume keeps this name if it is free on the target. An image that becomes raw loses its extension. */
+static char *file_name(struct compute_vm_task *worker, const Atoll__Qemu__V1__Moving *planned)
 {
+    const char *volid = planned->volid;
     const char *slash = strrchr(volid, '/');
     const char *colon = strchr(volid, ':');
     const char *name = slash != NULL ? slash + 1 : colon != NULL ? colon + 1 : volid;
-    return atl_arena_strdup(&worker->arena, name);
+    const char *dot = strrchr(name, '.');
+    const bool is_image = dot != NULL && (strcmp(dot, ".qcow2") == 0 || strcmp(dot, ".vmdk") == 0);
+    const bool is_converted = is_image && planned->format != NULL && strcmp(dot + 1, planned->format) != 0;
+    return atl_arena_strndup(&worker->arena, name, is_converted ? (size_t)(dot - name) : strlen(name));
 }
 
 static enum atl_code note_jobs(struct compute_vm_task *worker, const struct compute_move_jobs *jobs,
@@ -69,7 +73,7 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
     if (worker->spec->incoming != NULL) /* the guest may have another id in the source's cluster */
         pb_storage_receive_request_set_address(&request, worker->spec->incoming->ipv6 ? "::" : "0.0.0.0");
     else
-        request.name = file_name(worker, planned->volid);
+        request.name = file_name(worker, planned);
     request.size_bytes = planned->size_bytes;
     request.has_used_bytes = planned->has_used_bytes;
     request.used_bytes = planned->used_bytes;
@@ -98,6 +102,7 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
     request.volid = atl_arena_strdup(&worker->arena, volume->volid);
     request.offer = &to;
     request.stream = request.has_stream = volume->by_stream;
+    request.as_raw = request.has_as_raw = volume->as_raw;
     request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);
     pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
     enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0,

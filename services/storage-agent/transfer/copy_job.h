@@ -31,6 +31,7 @@ struct storage_copy {
     uint32_t import_vmid;                   /* StopImports for this guest cancels the job; 0: none */
     bool is_moving;                         /* to or from another node */
     bool flattens;                          /* the sent volume is a linked clone */
+    bool converts;                          /* an image is sent as raw, or a folder is received as an image */
     bool makes_base;                        /* the received volume is that of a template */
     bool runs_unpolled;                     /* needs no polling, because the caller polls the sending node */
     struct atl_stream_offer offer;          /* to another node */

@@ -11,6 +11,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
+#include "files/mount.h"
 #include "transfer/folder_tar.h"
 #include "transfer/wire.h"
 #include "volumes/rpc_replica.h"
@@ -71,6 +72,8 @@ static void send_volume(struct storage_copy *copy)
         code = storage_wire_send_streams(wire, &copy->err);
     else if (code == ATL_OK && copy->source_format == STORAGE_SUBVOL)
         code = send_folder(wire, &copy->err);
+    else if (code == ATL_OK && copy->converts)
+        code = storage_wire_send_raw(wire, &copy->err);
     else if (code == ATL_OK && copy->flattens)
         code = send_linked_clone(wire, &copy->err);
     else if (code == ATL_OK)
@@ -112,13 +115,12 @@ static enum atl_code receive_file(struct storage_wire *wire, struct atl_error *e
     return code == ATL_OK ? check_volume(copy, length, err) : code;
 }
 
-static enum atl_code receive_folder(struct storage_wire *wire, struct atl_error *err)
+static enum atl_code receive_folder(struct storage_wire *wire, int folder, struct atl_error *err)
 {
     struct storage_archive *archive = NULL;
     struct atl_error why = {0};
     uint64_t length = 0;
-    enum atl_code code =
-        storage_archive_unpack(wire->copy->slot.fd, &wire->copy->cancel, &archive, &wire->sink, err);
+    enum atl_code code = storage_archive_unpack(folder, &wire->copy->cancel, &archive, &wire->sink, err);
     if (code != ATL_OK)
         return code;
     code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
@@ -127,6 +129,24 @@ static enum atl_code receive_folder(struct storage_wire *wire, struct atl_error 
         *err = why; /* prefer tar's message if tar stopped reading */
         code = ended;
     }
+    return code;
+}
+
+/* The files go straight into a new file system, so neither node needs room for a copy. */
+static enum atl_code receive_as_image(struct storage_wire *wire, struct atl_error *err)
+{
+    struct storage_copy *copy = wire->copy;
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    enum atl_code code =
+        copy->driver->fill(copy->storage, &copy->slot, copy->size_bytes,
+                           &(const struct storage_fs_options){.filesystem = "ext4"},
+                           &(const struct storage_folder_copy){.cancel = &copy->cancel}, err);
+    if (code == ATL_OK)
+        code = files_mount_image(copy->slot.fd, &folder, err);
+    if (code == ATL_OK)
+        code = receive_folder(wire, folder, err);
+    if (code == ATL_OK && syncfs(folder) != 0)
+        return storage_folder_copy_fail(err, copy->slot.volume.name);
     return code;
 }
 
@@ -169,8 +189,10 @@ static void receive_volume(struct storage_copy *copy)
     atl_stream_server_close(&copy->server);
     if (code == ATL_OK && copy->stream_end != NULL)
         code = storage_wire_receive_streams(wire, &copy->err);
+    else if (code == ATL_OK && copy->converts)
+        code = receive_as_image(wire, &copy->err);
     else if (code == ATL_OK)
-        code = copy->slot.volume.format == STORAGE_SUBVOL ? receive_folder(wire, &copy->err)
+        code = copy->slot.volume.format == STORAGE_SUBVOL ? receive_folder(wire, copy->slot.fd, &copy->err)
                                                           : receive_file(wire, &copy->err);
     if (code == ATL_OK && atomic_load(&copy->cancel))
         code = atl_fail(&copy->err, ATL_E_CANCELLED, NULL, "the copy was stopped");
@@ -215,8 +237,7 @@ static enum atl_code reserve_volume(struct storage_copy *copy, const struct stor
     struct storage_plan plan;
     enum atl_code code = storage_plan_alloc(copy->storage, options, &plan, err);
     if (code == ATL_OK && plan.volume.is_plain && plan.volume.format == STORAGE_QCOW2)
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        "storage '%s' takes a qcow2 disk from another node only while the VM runs",
+        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' takes a disk from another node only as raw",
                         copy->storage->id);
     if (code == ATL_OK)
         code = plan_streams(copy, &plan.volume, is_streamed, NULL, err);
@@ -326,11 +347,13 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
     if (job == NULL)
         return;
     bool rootdir = strcmp(params->purpose, "rootdir") == 0;
+    const bool converts = params->as_image && strcmp(params->format, "subvol") == 0 && !params->stream &&
+                          params->snapshot == NULL && params->replica == NULL;
     struct receive_op *receive_op = atl_arena_new(&job->arena, struct receive_op);
     receive_op->options =
         (struct storage_alloc_options){.vmid = params->vmid,
                                        .purpose = rootdir ? STORAGE_FOR_ROOTDIR : STORAGE_FOR_IMAGES,
-                                       .format = params->format,
+                                       .format = converts ? "raw" : params->format,
                                        .name = params->name,
                                        .size_bytes = params->size_bytes,
                                        .takes_base = true};
@@ -349,6 +372,7 @@ void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *in
         return;
     }
     receive_op->copy->size_bytes = params->size_bytes;
+    receive_op->copy->converts = converts;
     receive_op->copy->runs_unpolled = true;
     receive_op->copy->import_vmid = params->vmid; /* the clean-up of a killed creation stops it */
     job->extra = receive_op;
@@ -373,6 +397,16 @@ static enum atl_code open_sent(struct storage_job *job, struct storage_copy *cop
     return code;
 }
 
+static enum atl_code measure_converted(struct storage_copy *copy, struct atl_error *err)
+{
+    struct storage_info info = {0};
+    const enum atl_code code = copy->driver->inspect(copy->storage, &copy->slot.volume, &info, err);
+    copy->size_bytes = info.size_bytes;
+    if (code == ATL_OK && info.size_bytes == 0)
+        return atl_fail(err, ATL_E_INVALID, "volid", "'%s' is not a valid image", copy->slot.volume.name);
+    return code;
+}
+
 static void prepare_send(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
@@ -381,7 +415,9 @@ static void prepare_send(struct storage_job *job)
     job->code = copy->driver->activate(copy->storage, &job->err);
     if (job->code == ATL_OK)
         job->code = plan_streams(copy, &copy->slot.volume, params->stream, replica, &job->err);
-    if (copy->stream_end != NULL)
+    if (job->code == ATL_OK && copy->converts)
+        job->code = measure_converted(copy, &job->err);
+    if (copy->stream_end != NULL || copy->converts)
         return;
     if (job->code == ATL_OK && replica != NULL)
         job->code = storage_replica_open(job, replica, &copy->source, &copy->source_format);
@@ -426,7 +462,9 @@ void storage_rpc_send(struct atl_request *request, const ProtobufCMessage *input
     job->code = atl_stream_offer_unpack(params->offer, &offer, &job->err);
     if (job->code == ATL_OK)
         job->code = storage_job_volume(job, NULL, params->volid, "volid");
-    bool sendable = job->volume.format == STORAGE_RAW || job->volume.format == STORAGE_QCOW2 ||
+    const bool converts = params->as_raw && params->snapshot == NULL && params->replica == NULL &&
+                          (job->volume.format == STORAGE_QCOW2 || job->volume.format == STORAGE_VMDK);
+    bool sendable = converts || job->volume.format == STORAGE_RAW || job->volume.format == STORAGE_QCOW2 ||
                     job->volume.format == STORAGE_SUBVOL || params->replica != NULL;
     bool is_disk = job->volume.content == STORAGE_IMAGES || job->volume.content == STORAGE_ROOTDIR;
     if (job->code == ATL_OK && (!is_disk || !sendable))
@@ -441,6 +479,7 @@ void storage_rpc_send(struct atl_request *request, const ProtobufCMessage *input
     }
     copy->slot.volume = job->volume;
     copy->source_format = job->volume.format;
+    copy->converts = converts;
     copy->offer = offer;
     copy->limit_bytes_s =
         storage_bandwidth_limit(copy->storage, STORAGE_MIGRATING, params->bwlimit_kib_s * 1024);

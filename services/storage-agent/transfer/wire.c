@@ -117,11 +117,22 @@ static enum atl_code send_chunk(struct storage_wire *wire, const struct storage_
 static bool is_skipped(struct storage_wire *wire, size_t size)
 {
     const atl_ns now = atl_clock_monotonic();
-    if (wire->copy->slot.volume.is_plain && now - wire->sent_at < IDLE_TIMEOUT / 10 &&
+    if ((wire->copy->slot.volume.is_plain || wire->copy->converts) &&
+        now - wire->sent_at < IDLE_TIMEOUT / 10 &&
         storage_is_zeros(wire->buffer + STORAGE_VOLUME_CHUNK_HEAD, size))
         return true;
     wire->sent_at = now;
     return false;
+}
+
+enum atl_code storage_wire_send_data(struct storage_wire *wire, uint64_t offset, size_t size,
+                                     struct atl_error *err)
+{
+    show_progress(wire->copy, offset, wire->copy->size_bytes);
+    if (is_skipped(wire, size))
+        return ATL_OK;
+    return send_chunk(wire, &(const struct storage_volume_chunk){.offset = offset, .length = (uint32_t)size},
+                      err);
 }
 
 /* Sends one extent, a range without holes. */
@@ -234,7 +245,7 @@ static enum atl_code clear_gap(const struct storage_wire *wire, uint64_t from, u
                                struct atl_error *err)
 {
     struct storage_copy *copy = wire->copy;
-    if (copy->slot.device_bytes == 0 || copy->slot.is_zeroed)
+    if (copy->slot.device_bytes == 0 || copy->slot.is_zeroed || wire->sink != copy->slot.fd)
         return ATL_OK;
     return storage_write_zeros(copy->slot.fd, from, to,
                                &(const struct storage_folder_copy){.cancel = &copy->cancel}, err);

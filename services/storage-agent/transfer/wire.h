@@ -31,6 +31,11 @@ void storage_wire_free(struct storage_wire *wire);
 
 /* Sends copy->source as one part. */
 ATL_MUST_CHECK enum atl_code storage_wire_send_file(struct storage_wire *wire, struct atl_error *err);
+/* send_raw.c: sends the guest's view of copy->slot.volume, an image of copy->size_bytes, as one part. */
+ATL_MUST_CHECK enum atl_code storage_wire_send_raw(struct storage_wire *wire, struct atl_error *err);
+/* Sends the data that follows the room for the head in wire->buffer. It may leave out zeros. */
+ATL_MUST_CHECK enum atl_code storage_wire_send_data(struct storage_wire *wire, uint64_t offset, size_t size,
+                                                    struct atl_error *err);
 /* Sends what it reads up to the end. If the writer has succeeded, storage_wire_send_end() completes the part.
  */
 ATL_MUST_CHECK enum atl_code storage_wire_send_pipe(struct storage_wire *wire, int fd, uint64_t *ret_length,

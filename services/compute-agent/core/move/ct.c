@@ -170,6 +170,23 @@ static bool supports_format(const struct compute_ct_move_storage *storage, const
     return false;
 }
 
+void compute_ct_move_match_formats(struct compute_ct_move *moves, size_t count,
+                                   const struct compute_ct_move_target *target)
+{
+    for (struct compute_ct_move *move = moves; move < moves + count; move++) {
+        const struct compute_ct_move_storage *storage =
+            move->copy ? find_storage(target, move->to_storage) : NULL;
+        move->as_image = storage != NULL && storage->packs_folders && move->format != NULL &&
+                         strcmp(move->format, "subvol") == 0 && !supports_format(storage, move->format);
+    }
+}
+
+uint64_t compute_ct_move_image_bytes(uint64_t used_bytes)
+{
+    const uint64_t gib = UINT64_C(1) << 30;
+    return (used_bytes + used_bytes / 4 + gib / 2 + gib - 1) / gib * gib;
+}
+
 /* Checks that all volumes copied to this storage fit. */
 static void check_space(const struct compute_ct_move *moves, size_t count,
                         const struct compute_ct_move_storage *storage, struct atl_errors *errors)
@@ -195,7 +212,7 @@ static void check_volume(const struct compute_ct_move *move, const struct comput
         atl_errors_add(errors, move->name, "'%s': %s", move->to_storage,
                        storage != NULL && storage->reason != NULL ? storage->reason
                                                                   : "the target does not have this storage");
-    else if (move->copy && !supports_format(storage, move->format))
+    else if (move->copy && !move->as_image && !supports_format(storage, move->format))
         atl_errors_add(errors, move->name, "storage '%s' on the target does not support format '%s'",
                        storage->storage, move->format != NULL ? move->format : "?");
 }
@@ -245,8 +262,28 @@ static void rewrite_volid(const char *name, char **volid, bool declared_shared, 
     }
 }
 
+static void set_size(Atoll__Lxc__V1__Config *config, const struct compute_ct_move *move,
+                     struct atl_arena *arena)
+{
+    char *size = compute_ct_size_text(move->size_bytes, arena);
+    Atoll__Lxc__V1__Rootfs *rootfs = config->rootfs;
+    if (rootfs != NULL && rootfs->volume != NULL && strcmp(rootfs->volume, move->volid) == 0)
+        rootfs->size = size;
+    for (size_t i = 0; i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL && mp->volume != NULL && strcmp(mp->volume, move->volid) == 0)
+            mp->size = size;
+    }
+}
+
 void compute_ct_move_rewrite(struct compute_ct_doc *doc, const struct compute_ct_move *moves, size_t count)
 {
+    for (size_t i = 0; i < count; i++) {
+        if (moves[i].as_image)
+            set_size(doc->now->config, &moves[i], doc->arena);
+        if (moves[i].as_image && doc->pending != NULL)
+            set_size(doc->pending->config, &moves[i], doc->arena);
+    }
     struct rewrite_op rewrite_op = {.arena = doc->arena, .moves = moves, .count = count};
     visit_volids(doc, rewrite_volid, &rewrite_op);
     compute_ct_doc_set_lock(doc, NULL);

@@ -18,6 +18,7 @@ struct compute_ct_move {
     /* the plan */
     const char *storage; /* NULL: a path */
     bool copy;
+    bool as_image; /* a folder becomes an image of size_bytes */
     const char *to_storage;
     /* the result */
     const char *to_volid; /* NULL: unchanged */
@@ -42,6 +43,7 @@ struct compute_ct_move_storage {
     uint64_t avail_bytes;       /* 0: unknown */
     const char *stream;         /* may be NULL */
     bool takes_snapshots;       /* as copies */
+    bool packs_folders;         /* it receives a folder as an image */
 };
 struct compute_ct_move_target {
     const char *const *missing_bridges;
@@ -51,6 +53,13 @@ struct compute_ct_move_target {
     const struct compute_ct_move_storage *storages;
     size_t storage_count;
 };
+/* Chooses the folders that must become images. */
+void compute_ct_move_match_formats(struct compute_ct_move *moves, size_t count,
+                                   const struct compute_ct_move_target *target);
+/* Returns the size of the image for a folder without a quota. It leaves room for the tables and for growth.
+ */
+uint64_t compute_ct_move_image_bytes(uint64_t used_bytes);
+
 /* Adds an error for each obstacle to the migration, with its device or parameter name. */
 void compute_ct_move_check(const struct compute_ct_doc *doc, const struct compute_ct_move *moves,
                            size_t count, const struct compute_ct_move_target *target,
@@ -62,7 +71,7 @@ const char **compute_ct_move_snapshots(const struct compute_ct_doc *doc, const s
 /* Lists the bridges that the guest uses, without duplicates; NULL-terminated. */
 const char **compute_ct_move_bridges(const struct compute_ct_doc *doc);
 
-/* Prepares the file for the target: replaces the volume ids and removes the lock. */
+/* Prepares the file for the target: replaces the volume ids and sizes, and removes the lock. */
 void compute_ct_move_rewrite(struct compute_ct_doc *doc, const struct compute_ct_move *moves, size_t count);
 
 #endif

@@ -31,6 +31,7 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
             .storage = entry->storage,
             .nodes = config != NULL ? config->nodes : NULL,
             .stream = atl_storage_type_stream(entry->type),
+            .has_devices = atl_storage_type_has_devices(entry->type),
             .shared = atl_storage_type_is_shared(entry->type) ||
                       (config != NULL && config->has_shared && config->shared),
             .disabled = config != NULL && config->has_disable && config->disable};
@@ -53,6 +54,13 @@ bool compute_move_shared(const struct compute_move_storage_config *storages, siz
 {
     const struct compute_move_storage_config *found = find_storage(storages, count, storage);
     return found != NULL && found->shared;
+}
+
+bool compute_move_keeps_snapshots(const struct compute_move_storage_config *storages, size_t count,
+                                  const char *storage)
+{
+    const struct compute_move_storage_config *found = find_storage(storages, count, storage);
+    return found != NULL && found->has_devices;
 }
 
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,

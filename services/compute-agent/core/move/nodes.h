@@ -8,6 +8,7 @@ struct compute_move_storage_config {
     const char *storage;
     const char *nodes;  /* list, or NULL: all */
     const char *stream; /* may be NULL */
+    bool has_devices;
     bool shared;
     bool disabled;
 };
@@ -20,6 +21,10 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
 /* True if the storage is shared. False if it is local, unknown or NULL. */
 bool compute_move_shared(const struct compute_move_storage_config *storages, size_t count,
                          const char *storage);
+
+/* True if the storage keeps the snapshots of its volumes outside them. */
+bool compute_move_keeps_snapshots(const struct compute_move_storage_config *storages, size_t count,
+                                  const char *storage);
 
 /* Returns the stream of a volume on a node with the same storage, or NULL. */
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,

@@ -44,6 +44,7 @@ struct compute_move_volume {
     /* the plan */
     enum compute_move move;
     bool by_stream; /* a stream copies it first, and a mirror sends only the later writes */
+    bool as_raw;    /* the target cannot receive its format, so the copy is raw and has no snapshots */
     const char *to_storage;
 };
 
@@ -112,7 +113,7 @@ struct compute_move_input {
  */
 void compute_move_plan(struct compute_move_input *input, struct atl_arena *arena, struct atl_errors *errors);
 
-/* Forgets the streams that the target's storages do not take, and plans again. */
+/* Plans again, without the streams and formats that the target's storages do not take. */
 void compute_move_match_streams(struct compute_move_input *input, struct atl_arena *arena,
                                 struct atl_errors *errors);
 

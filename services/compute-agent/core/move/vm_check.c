@@ -111,6 +111,24 @@ static const struct compute_move_storage *find_storage(const struct compute_move
     return NULL;
 }
 
+static bool supports_format(const struct compute_move_storage *storage, const char *format)
+{
+    for (size_t i = 0; storage->formats != NULL && storage->formats[i] != NULL; i++)
+        if (format != NULL && strcmp(storage->formats[i], format) == 0)
+            return true;
+    return false;
+}
+
+/* No node receives a vmdk image, although an earlier release lists that format. */
+static bool needs_conversion(const struct compute_move_input *input, const struct compute_move_volume *volume)
+{
+    if (volume->move != COMPUTE_MOVE_COPY || volume->generation != NULL || volume->format == NULL)
+        return false;
+    const struct compute_move_storage *storage = find_storage(input, volume->to_storage, "images");
+    return storage != NULL && (strcmp(volume->format, "vmdk") == 0 ||
+                               (strcmp(volume->format, "qcow2") == 0 && !supports_format(storage, "qcow2")));
+}
+
 void compute_move_match_streams(struct compute_move_input *input, struct atl_arena *arena,
                                 struct atl_errors *errors)
 {
@@ -122,14 +140,8 @@ void compute_move_match_streams(struct compute_move_input *input, struct atl_are
             volume->stream = NULL;
     }
     compute_move_plan(input, arena, errors);
-}
-
-static bool supports_format(const struct compute_move_storage *storage, const char *format)
-{
-    for (size_t i = 0; storage->formats != NULL && storage->formats[i] != NULL; i++)
-        if (format != NULL && strcmp(storage->formats[i], format) == 0)
-            return true;
-    return false;
+    for (size_t i = 0; i < input->volume_count; i++)
+        input->volumes[i].as_raw = needs_conversion(input, &input->volumes[i]);
 }
 
 /* Checks that all volumes for this storage fit. Reports only at the first of them. */
@@ -165,11 +177,10 @@ static void check_volumes(const struct compute_move_input *input, struct atl_err
                 storage != NULL && storage->reason != NULL ? storage->reason : "no status available");
             continue;
         }
-        if (volume->move == COMPUTE_MOVE_COPY && !supports_format(storage, volume->format))
-            atl_errors_add(errors, volume->name,
-                           "storage '%s' does not support format '%s'; only a running VM can change its "
-                           "format on the way",
-                           volume->to_storage, volume->format);
+        const char *format = volume->as_raw ? "raw" : volume->format;
+        if (volume->move == COMPUTE_MOVE_COPY && !supports_format(storage, format))
+            atl_errors_add(errors, volume->name, "storage '%s' does not support format '%s'",
+                           volume->to_storage, format);
         if (volume->move != COMPUTE_MOVE_NONE)
             check_space(input, storage, i, errors);
     }
@@ -193,6 +204,24 @@ static bool moves_with_snapshots(const struct compute_move_input *input, const c
     return is_shared_storage(input, volid) || strstr(volid, "-cloudinit") != NULL;
 }
 
+static void check_snapshot_volume(const struct compute_move_input *input, const char *field,
+                                  const char *volid, struct atl_errors *errors)
+{
+    for (size_t i = 0; i < input->volume_count; i++) {
+        const struct compute_move_volume *volume = &input->volumes[i];
+        if (!volume->as_raw || volume->is_memory || strcmp(volume->volid, volid) != 0)
+            continue;
+        atl_errors_add(errors, field,
+                       "its local volume '%s' cannot be migrated with snapshots, because it becomes raw on "
+                       "storage '%s'; delete the snapshot first",
+                       volid, volume->to_storage);
+        return;
+    }
+    if (!moves_with_snapshots(input, volid))
+        atl_errors_add(errors, field, "its local volume '%s' cannot be migrated; delete the snapshot first",
+                       volid);
+}
+
 static void check_snapshot_volumes(const struct compute_move_input *input, struct atl_arena *arena,
                                    struct atl_errors *errors)
 {
@@ -202,9 +231,8 @@ static void check_snapshot_volumes(const struct compute_move_input *input, struc
             continue;
         for (const char **volid = compute_section_volumes(section, input->vmid, input->file->arena);
              *volid != NULL; volid++)
-            if (!moves_with_snapshots(input, *volid))
-                atl_errors_add(errors, atl_arena_format(arena, "snapshot %s", section->name),
-                               "its local volume '%s' cannot be migrated; delete the snapshot first", *volid);
+            check_snapshot_volume(input, atl_arena_format(arena, "snapshot %s", section->name), *volid,
+                                  errors);
     }
 }
 
