@@ -17,7 +17,7 @@ STORAGES = {
     "dir": DIR_SETTINGS,
     "nfs": [*IMAGES, "server", "export", "options"],
     "cifs": [*IMAGES, *"server share subdir username password domain smbversion options".split()],
-    "glusterfs": [*IMAGES, "server", "server2", "volume"],
+    "glusterfs": [*IMAGES, "server", "server2", "volume", "transport"],
     "cephfs": [*FILES, *"monhost username keyring subdir fs-name fuse options".split()],
     "rbd": [*ANY, *"monhost pool data-pool namespace username keyring krbd".split()],
     "iscsi": [*ANY, "portal", "target"],

@@ -66,7 +66,7 @@ static const struct storage_type types[] = {
      KEYS(IMAGE_KEYS, "server", "share", "subdir", "username", "password", "domain", "smbversion", "options"),
      KEYS("server", "share"), STORAGE_MOUNTED},
     {"glusterfs", ALL_FILES | BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "server2", "volume"), KEYS("server", "volume"), STORAGE_MOUNTED},
+     KEYS(IMAGE_KEYS, "server", "server2", "volume", "transport"), KEYS("server", "volume"), STORAGE_MOUNTED},
     {"cephfs", ALL_FILES, BIT(STORAGE_BACKUP), 0, STORAGE_RAW,
      KEYS(FILE_KEYS, "monhost", "username", "keyring", "subdir", "fs-name", "fuse", "options"), none_fixed,
      STORAGE_MOUNTED},

@@ -160,16 +160,28 @@ const struct worker_verb worker_cifs[] = {{"status", cifs_status}, {"scan", cifs
 
 /* --- glusterfs --- */
 
-/* Either server can hand out the description of the volume. */
+/*
+ * Either server can hand out the description of the volume. The transport "unix" means the server on this
+ * node. The FUSE client of GlusterFS 10 cannot use its socket, so it takes the loopback address.
+ */
+static const char *choose_gluster_server(const Atoll__Storage__V1__Config *settings)
+{
+    if (settings->transport != NULL && strcmp(settings->transport, "unix") == 0)
+        return "127.0.0.1";
+    const bool takes_second =
+        settings->server2 != NULL && worker_probe_port(settings->server, "24007", NULL) != ATL_OK;
+    return takes_second ? settings->server2 : settings->server;
+}
+
 static enum atl_code mount_glusterfs(struct worker_call *call, struct atl_error *err)
 {
     const Atoll__Storage__V1__Config *settings = call->settings;
-    const bool takes_second =
-        settings->server2 != NULL && worker_probe_port(settings->server, "24007", NULL) != ATL_OK;
-    const char *server = takes_second ? settings->server2 : settings->server;
-    const char *const argv[] = {"mount.glusterfs",
-                                atl_arena_format(call->arena, "%s:/%s", server, settings->volume),
-                                settings->path, NULL};
+    const char *server = choose_gluster_server(settings);
+    const bool is_rdma = settings->transport != NULL && strcmp(settings->transport, "rdma") == 0;
+    const char *const argv[] = {
+        "mount.glusterfs", atl_arena_format(call->arena, "%s:/%s", server, settings->volume),
+        settings->path,    is_rdma ? "-o" : NULL,
+        "transport=rdma",  NULL};
     const enum atl_code code = worker_probe_port(server, "24007", err);
     return code == ATL_OK ? run_mount(call, argv, "glusterfs-client", err) : code;
 }

@@ -427,6 +427,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     tpmstate: ['TPM', 'TPM'],
     tpmstate0: ['TPM', 'TPM'],
     'transfer-last': ['Only the newest', '최신 항목만'],
+    transport: ['Transport', '전송 방식'],
     tty: ['Terminals', '터미널'],
     type: ['Type', '유형'],
     ugid: ['User, group or token', '사용자, 그룹 또는 토큰'],
