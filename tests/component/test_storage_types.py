@@ -68,10 +68,25 @@ def remove_guests() -> None:
         do("delete", row["type"], row["vmid"])
 
 
+def clone_at_once(case: unittest.TestCase, storage: str, count: int = 50) -> None:
+    data = os.urandom(1 << 20)
+    Path(env.node.state_dir, "local/import/random.raw").write_bytes(data)
+    do("post", "qemu", vmid=100, memory=32, scsi0=f"{storage}:0,import-from=local:import/random.raw")
+    do("post", "qemu", 100, "template")
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        list(pool.map(lambda vmid: do("post", "qemu", 100, "clone", newid=vmid, full=0), range(101, 101 + count)))
+    case.assertEqual(len(volumes(storage)), count + 1)
+    do("post", "qemu", 100 + count, "status", "start")
+    do("post", "qemu", 105, "move_disk", disk="scsi0", storage="local", format="raw", delete=1)
+    moved = Path(env.node.state_dir, "local/images/105/vm-105-disk-0.raw").read_bytes()
+    case.assertTrue(moved[:len(data)] == data)
+
+
 class Devices:
     """Every type with devices passes these."""
     STORAGE = ""
     NAME = "vm-100-{}"
+    CLONES = 50
 
     def setUp(self) -> None:
         self.case = cast(unittest.TestCase, self)
@@ -145,16 +160,12 @@ class Devices:
         self.case.assertEqual(self.in_ct(100, "dd if=/dev/zero of=/data/large bs=1M count=45 conv=fsync && echo fits"), "fits")
 
     def test_linked_clones_at_once(self) -> None:
-        do("post", "qemu", vmid=100, memory=32, scsi0=f"{self.STORAGE}:0.001")
-        do("post", "qemu", 100, "template")
-        with concurrent.futures.ThreadPoolExecutor(10) as pool:
-            list(pool.map(lambda vmid: do("post", "qemu", 100, "clone", newid=vmid), range(101, 111)))
-        self.case.assertEqual(len(volumes(self.STORAGE)), 11)
-        do("post", "qemu", 110, "status", "start")
+        clone_at_once(self.case, self.STORAGE, self.CLONES)
 
 
 class Plugin(Devices, unittest.TestCase):
     STORAGE = "strict"
+    CLONES = 10  # each of its requests starts Python, and fifty of those can miss the deadline on a busy machine
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -307,6 +318,39 @@ class Btrfs(Devices, unittest.TestCase):
         do("post", "lxc", 100, "status", "start")
         self.assertEqual(self.in_ct(100, "cat /file; stat -c %u:%g:%a /file /"), "kept\n7:8:644\n0:0:755")
 
+    def test_an_image_becomes_a_folder_with_a_quota(self) -> None:
+        listing = "cd /d; md5sum a /data/a /bin/busybox; stat -c '%N %u:%g %a %h %Y' *; stat -c %u:%g:%a / /data"
+        os.mkdir(f"{env.folder}/devices")
+        install_plugins(env.node.state_dir)
+        rest.post("/storage", storage="devices", type="plugin", program="strict", path=f"{env.folder}/devices")
+        self.addCleanup(rest.delete, "/storage/devices")
+        self.addCleanup(remove_guests)
+        env.make_ct(100, rootfs="devices:0.03", mp0="local:0.03125,mp=/data")
+        self.in_ct(100, "mkdir /d; cd /d; head -c 3000000 /dev/urandom >a; ln a b; ln -s a c; mkfifo p; chown 7:8 a; "
+                        "chmod 4751 a; cp a /data")
+        files = self.in_ct(100, listing)
+        do("post", "lxc", 100, "snapshot", snapname="one")
+        do("post", "lxc", 100, "clone", newid=101, snapname="one", full=1, storage="butter")
+        do("post", "lxc", 100, "status", "stop")
+        do("delete", "lxc", 100, "snapshot", "one")
+        for volume in ("rootfs", "mp0"):
+            do("post", "lxc", 100, "move_volume", volume=volume, storage="butter", delete=1)
+        self.assertEqual(volumes("devices"), [])
+        self.assertNotIn(env.node.state_dir, env.run("losetup", "-ln", "-O", "BACK-FILE").stdout)
+        for vmid in (100, 101):
+            self.assertEqual(do("get", "lxc", vmid, "config")["mp0"],
+                             f"butter:{vmid}/subvol-{vmid}-disk-1.subvol,mp=/data,size=32M")
+            do("post", "lxc", vmid, "status", "start")
+            self.assertEqual(self.in_ct(vmid, listing), files)
+        self.assertEqual(self.in_ct(100, "dd if=/dev/urandom of=/data/large bs=1M count=40 conv=fsync || echo full"), "full")
+
+    def test_an_image_stays_one_if_a_folder_would_lose_something(self) -> None:
+        env.make_ct(100, start=False, unprivileged=0, rootfs="local:0.03,quota=1", mp0="local:0.01,mp=/data")
+        env.run("debugfs", "-w", "-R", "feature needs_recovery", f"{env.node.state_dir}/local/images/100/vm-100-disk-1.raw")
+        for volume in ("rootfs", "mp0"):
+            do("post", "lxc", 100, "move_volume", volume=volume, storage="butter", delete=1)
+        self.assertEqual(volumes("butter"), [f"butter:100/vm-100-disk-{i}.raw" for i in (0, 1)])
+
 
 class Mounted(unittest.TestCase):
     def test_cephfs_holds_backups(self) -> None:
@@ -330,6 +374,20 @@ class Mounted(unittest.TestCase):
         env.run("gluster", "volume", "start", "disks")
         return str(env.node.address)
 
+    def check_transports(self, server: str) -> None:
+        settings = {"storage": "other", "type": "glusterfs", "server": server, "volume": "disks",
+                    "path": f"{env.folder}/mnt/other"}
+        volid = do("post", "storage", "gluster", "content", vmid=100, filename="vm-100-disk-0.raw", size="1M")
+        with self.assertRaisesRegex(ApiError, "not active"):  # the volume has only tcp
+            rest.post("/storage", transport="rdma", **settings)
+        for transport in ("tcp", "unix"):
+            rest.post("/storage", transport=transport, **settings)
+            self.assertEqual(volumes("other"), [volid.replace("gluster", "other")])
+            self.assertEqual("--volfile-server=127.0.0.1" in env.run("ps", "-eww", "-o", "args").stdout, transport == "unix")
+            rest.delete("/storage/other")
+            env.run("umount", settings["path"])
+        do("delete", "storage", "gluster", "content", volid.replace("/", "%2F"))
+
     def test_glusterfs_runs_a_vm_and_may_hang(self) -> None:
         server, path = self.start_gluster(), f"{env.folder}/mnt/gluster"
         self.assertEqual(do("get", "scan", "glusterfs", server=server), [{"volname": "disks"}])
@@ -338,6 +396,9 @@ class Mounted(unittest.TestCase):
         do("post", "qemu", vmid=100, memory=32, scsi0="gluster:0.001", start=1)
         do("post", "qemu", 100, "snapshot", snapname="one")
         do("post", "qemu", 100, "clone", newid=101, snapname="one", full=1)
+        remove_guests()
+        self.check_transports(server)
+        clone_at_once(self, "gluster")
         remove_guests()
         client = env.run("pgrep", "-x", "glusterfs").stdout.split()
         env.run("kill", "-STOP", *client)

@@ -114,7 +114,7 @@ LONG = {
     "component.disks": LongTest(40, (STORAGE + "disks/", "services/storage-worker/disks/")),
     "component.storage_tools": LongTest(60, (STORAGE + "content/",)),
     "component.storage_node": LongTest(20, (STORAGE,)),
-    "component.storage_types": LongTest(400, (STORAGE, "services/storage-worker/", "tools/storage-plugin/")),
+    "component.storage_types": LongTest(550, (STORAGE, "services/storage-worker/", "tools/storage-plugin/")),
     "component.tasks": LongTest(40, ("common/task/", COMPUTE + "node/")),
     "component.tenants": LongTest(120, (COMPUTE, STORAGE, "common/task/")),
     "component.vm": LongTest(110, VM),

@@ -205,10 +205,20 @@ class Step:
     def migrate(self) -> Life | None:
         life, target = self.life, self.other_node()
         how = {"online": 1, "with-local-disks": 1} if self.is_vm else {"restart": 1, "timeout": 20}
-        moved = self.do(life.but(node=target, replica=None), "post", "migrate", target=self.world.name(target), **how)
+        moved = self.do(life.but(node=target, replica=None), "post", "migrate", target=self.world.name(target), **how,
+                        **self.choose_target_storage())
         if self.has_job():
             self.wait_for_job(moved, self.world.name(life.node))
         return moved
+
+    def choose_target_storage(self) -> dict[str, Any]:
+        """Between two families, a migration converts the volumes. Snapshots and replicas need the same storage."""
+        is_mixed = len(set(map(self.world.storages.has_files, STORAGES))) > 1
+        if not is_mixed or self.life.snapshots or self.has_job():
+            return {}
+        volume = self.world.settings(self.life)[min(self.life.disks) if self.is_vm else "rootfs"]
+        other = next(one for one in STORAGES if not volume.startswith(one))
+        return {"targetstorage" if self.is_vm else "target-storage": other}
 
     def has_job(self) -> bool:
         return any(job["guest"] == self.life.vmid for job in self.world.rest(self.life).get("/cluster/replication"))
@@ -273,7 +283,7 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
 REFUSALS = re.compile("|".join((
     r"is locked \(suspended\)", "already used", "needs the volume", "is a linked clone", "running container", "hibernated",
     "snapshot .* on a local disk while the guest is running", "only to the newest snapshot",
-    "cannot be migrated.*delete the snapshot first", "only a running VM can change its format")))
+    "cannot be migrated.*delete the snapshot first")))
 
 
 def is_documented(refusal: Refused) -> bool:
