@@ -376,6 +376,13 @@ static char *describe_domain(struct compute_move_source *source, const char *xml
     return atl_arena_strdup(&source->worker.arena, xml);
 }
 
+static const char *describe_move(const struct compute_move_volume *volume)
+{
+    if (volume->as_raw)
+        return "converted to raw";
+    return volume->move == COMPUTE_MOVE_RECREATE ? "recreated" : compute_move_to_text(volume->move);
+}
+
 static enum atl_code prepare_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -395,10 +402,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
         if (volume->move != COMPUTE_MOVE_NONE)
             prepare->moving[prepare->n_moving++] = describe_volume(source, volume);
         if (!volume->is_path && volume->generation == NULL)
-            atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid,
-                         volume->move == COMPUTE_MOVE_RECREATE ? "recreated"
-                         : volume->as_raw                      ? "converted to raw"
-                                                               : compute_move_to_text(volume->move));
+            atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid, describe_move(volume));
     }
     if (source->input.running)
         code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
