@@ -1,12 +1,14 @@
 /*
  * Removes unused images from a VM's AppArmor profile. At the end of a mirror, libvirt tries that too, but its
- * helper cannot parse the domain at that moment.
+ * helper cannot parse the domain at that moment. libvirt then also leaves its label on the image.
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "drivers/libvirt_volumes.h"
+#include "drivers/procfs.h"
 #include "io/fs.h"
 #include "io/process.h"
 
@@ -25,8 +27,24 @@ static bool remove_rules(struct atl_buf *rules, const char *image)
     return rules->length < before;
 }
 
+/*
+ * QEMU has a /dev of its own. While a device there has the label, libvirt refuses every later volume that
+ * gets the device's number.
+ */
+static void remove_device(uint32_t vmid, const char *image)
+{
+    ATL_FREE_AT_EXIT char *path = realpath(image, NULL);
+    struct stat ours;
+    struct stat theirs;
+    if (path == NULL || strncmp(path, "/dev/", strlen("/dev/")) != 0 || stat(path, &ours) != 0)
+        return;
+    ATL_FREE_AT_EXIT char *copy = atl_format("/proc/%" PRId64 "/root%s", compute_guest_pid(vmid), path);
+    if (lstat(copy, &theirs) == 0 && S_ISBLK(theirs.st_mode) && theirs.st_dev != ours.st_dev)
+        (void)unlink(copy); /* the next start of the VM makes a new /dev anyway */
+}
+
 /* Returns true if the rules named an image that only `before` has. */
-static bool remove_unused(struct atl_buf *rules, const char *before, const char *after)
+static bool remove_unused(uint32_t vmid, struct atl_buf *rules, const char *before, const char *after)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     bool has_changed = false;
@@ -35,8 +53,10 @@ static bool remove_unused(struct atl_buf *rules, const char *before, const char 
         if (strncmp(quote, "'/", 2) != 0)
             continue;
         const char *image = atl_arena_strndup(&arena, quote + 1, strcspn(quote + 1, "'"));
-        if (strstr(after, atl_arena_format(&arena, "'%s'", image)) == NULL)
-            has_changed |= remove_rules(rules, image);
+        if (strstr(after, atl_arena_format(&arena, "'%s'", image)) != NULL)
+            continue;
+        has_changed |= remove_rules(rules, image);
+        remove_device(vmid, image);
     }
     return has_changed;
 }
@@ -54,7 +74,8 @@ char *compute_libvirt_note_images(virDomainPtr domain)
     return access(profile, F_OK) == 0 ? virDomainGetXMLDesc(domain, 0) : NULL;
 }
 
-enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, const char *before, struct atl_error *err)
+enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid, const char *before,
+                                            struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *after = virDomainGetXMLDesc(domain, 0);
     ATL_FREE_AT_EXIT char *profile = profile_of(domain);
@@ -63,7 +84,7 @@ enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, const char *bef
     if (after == NULL)
         return compute_libvirt_fail(err, "cannot read the domain");
     enum atl_code code = atl_fs_read(path, RULES_MAX_BYTES, NULL, &rules, err);
-    if (code != ATL_OK || rules.length == 0 || !remove_unused(&rules, before, after))
+    if (code != ATL_OK || rules.length == 0 || !remove_unused(vmid, &rules, before, after))
         return code;
     code = atl_fs_replace(path, rules.data, rules.length, NULL, err);
     if (code != ATL_OK)

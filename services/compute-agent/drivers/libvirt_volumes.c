@@ -90,7 +90,7 @@ static enum atl_code libvirt_end_mirror(void *self, uint32_t vmid, const char *t
     struct atl_error cause = {0};
     if (virDomainBlockJobAbort(domain, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
         return compute_libvirt_fail(err, "cannot end the mirror");
-    if (before != NULL && compute_libvirt_revoke_images(domain, before, &cause) != ATL_OK)
+    if (before != NULL && compute_libvirt_revoke_images(domain, vmid, before, &cause) != ATL_OK)
         atl_log(ATL_WARNING, "profile-not-updated", "VM %" PRIu32 " keeps its access to an image: %s", vmid,
                 cause.text);
     return ATL_OK;

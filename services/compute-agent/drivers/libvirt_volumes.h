@@ -17,8 +17,8 @@ enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl
 /* From libvirt_apparmor.c. Returns the domain's description, or NULL if it has no AppArmor profile. */
 char *compute_libvirt_note_images(virDomainPtr domain);
 /* Ends the domain's access to the images that it has dropped since that description. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, const char *before,
-                                                           struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid,
+                                                           const char *before, struct atl_error *err);
 
 extern const struct compute_volume_driver compute_libvirt_volumes;
 

@@ -184,16 +184,21 @@ void compute_pids_fill(struct compute_pids *pids, struct compute_sample *samples
     }
 }
 
-uint64_t compute_guest_io_bytes(uint32_t vmid)
+int64_t compute_guest_pid(uint32_t vmid)
 {
     struct compute_pids pids = {0};
-    char path[48];
-    char text[512] = "";
     scan_processes(&pids);
     const struct compute_pid *entry = find_pid(&pids, vmid);
-    (void)snprintf(path, sizeof path, "/proc/%" PRId64 "/io",
-                   entry != NULL ? (int64_t)entry->process.pid : 0);
+    const int64_t pid = entry != NULL ? (int64_t)entry->process.pid : 0;
     compute_pids_done(&pids);
+    return pid;
+}
+
+uint64_t compute_guest_io_bytes(uint32_t vmid)
+{
+    char path[48];
+    char text[512] = "";
+    (void)snprintf(path, sizeof path, "/proc/%" PRId64 "/io", compute_guest_pid(vmid));
     (void)atl_fs_read_text(path, text, sizeof text, &(const struct atl_fs_read_options){.truncate = true},
                            NULL);
     static const char *const keys[] = {"rchar:", "wchar:", "\nread_bytes:", "\nwrite_bytes:"};

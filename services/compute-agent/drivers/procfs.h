@@ -26,6 +26,8 @@ void compute_pids_keep_version(struct compute_pids *pids, const struct compute_s
 /* Kills the guest's process on this node. Returns true if it existed and has exited. */
 bool compute_kill_guest(uint32_t vmid, int timeout_ms);
 
+/* Returns the id of the guest's process on this node, or 0. */
+int64_t compute_guest_pid(uint32_t vmid);
 /* The bytes that the guest's process has read from and written to storage; 0 if they are unknown. */
 uint64_t compute_guest_io_bytes(uint32_t vmid);
 
