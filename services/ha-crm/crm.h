@@ -110,6 +110,7 @@ void crm_poll_done(struct crm *crm);
 void crm_poll_load(struct crm *crm);
 /* False while there are no resources and no balancing. The manager then ignores the guests. */
 bool crm_has_work(const struct crm *crm);
+bool crm_has_recent_load(const struct crm *crm);
 /* Calls `answer` with recent load figures. Only the manager polls them, so other nodes fetch them first. */
 void crm_with_load(struct crm *crm, struct atl_request *request, const ProtobufCMessage *input,
                    atl_handler_fn *answer);

@@ -111,11 +111,15 @@ static void on_load_for_request(const struct atl_reply *reply, void *user)
     wait_op->answer(wait_op->request, wait_op->input, wait_op->crm);
 }
 
+bool crm_has_recent_load(const struct crm *crm)
+{
+    return crm->load.rows != NULL && atl_clock_boot() - crm->load.requested_at < 2 * LOAD_MS * ATL_MS;
+}
+
 void crm_with_load(struct crm *crm, struct atl_request *request, const ProtobufCMessage *input,
                    atl_handler_fn *answer)
 {
-    bool fresh = crm->load.rows != NULL && atl_clock_boot() - crm->load.requested_at < 2 * LOAD_MS * ATL_MS;
-    if (fresh) {
+    if (crm_has_recent_load(crm)) {
         answer(request, input, crm);
         return;
     }

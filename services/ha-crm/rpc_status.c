@@ -156,7 +156,7 @@ static char *why_no_failover(const struct show_op *show_op, const char *sid, con
     if (show_op->crm->members.count < 2)
         return NULL;
     guest.node = atl_arena_strdup(&arena, node);
-    crm_disks(show_op->crm, sid, true, &arena, &guest);
+    crm_disks(show_op->crm, sid, crm_has_recent_load(show_op->crm), &arena, &guest);
     if (guest.disks_cause != NULL)
         return atl_arena_strdup(show_op->arena, guest.disks_cause);
     const char *config = atl_tree_cache_plain(crm_guest_file(show_op->crm, sid, node, &arena));

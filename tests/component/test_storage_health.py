@@ -76,6 +76,12 @@ class Health(unittest.TestCase):
         self.assertEqual(self.count_waiting_threads(), 1)
         env.run("kill", "-CONT", server)
         wait_for("the recovery", 30, lambda: self.status()["share"]["active"], 0.2)
+        env.run("kill", "-STOP", server)
+        wait_for("the second failure", 30, lambda: not self.status()["share"]["active"], 0.2)
+        self.assertFalse(self.status()["share"]["active"])
+        env.run("umount", "--lazy", "--no-canonicalize", f"{env.folder}/share")
+        env.run("mount", "-t", "tmpfs", "none", f"{env.folder}/share")
+        wait_for("the new mount", 30, lambda: self.status()["share"]["active"], 0.2)
 
     def test_a_folder_needs_no_worker(self) -> None:
         env, service = self.env, f"{self.env.node.run_dir}/sv/atoll-storage-worker"

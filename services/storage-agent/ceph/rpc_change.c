@@ -162,6 +162,11 @@ static void ask_safety(struct storage_job *job)
         ask_about(job, in->service, in->id, safety);
         return;
     }
+    size_t at = 0;
+    while (at < ceph->facts.host_count && strcmp(ceph->facts.hosts[at]->node, in->id) != 0)
+        at++;
+    if (at == ceph->facts.host_count)
+        job->code = atl_fail(&job->err, ATL_E_ABSENT, "id", "Ceph has no node '%s'", in->id);
     pb_ceph_safety_set_safe(safety, true);
     for (size_t i = 0; job->code == ATL_OK && safety->safe && i < ATL_COUNT(kinds); i++) {
         const char *ids = storage_ceph_daemons_of(&ceph->facts, in->id, kinds[i]);

@@ -239,8 +239,6 @@ static bool holds_name(int folder, const struct storage_slot *slot)
  */
 static enum atl_code commit_folder(int folder, struct storage_slot *slot, struct atl_error *err)
 {
-    if (syncfs(slot->fd) < 0)
-        return dir_fail(err, "cannot write", slot->volume.name);
     if (holds_name(folder, slot) && files_unlinkat(folder, slot->volume.file, 0) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
     if (dir_rename_new(folder, slot->temporary, folder, slot->volume.file) < 0)
@@ -256,6 +254,9 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_CLOSE_AT_EXIT int from = -1;
     ATL_CLOSE_AT_EXIT int folder = -1;
+    /* This comes first, because a share that is busy writing may seem to hang. */
+    if ((slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) < 0)
+        return dir_fail(err, "cannot write", slot->volume.name);
     enum atl_code code = dir_open_root(storage, &root, err);
     if (code == ATL_OK)
         code = dir_open_folder(root, slot->folder, false, &from, err);

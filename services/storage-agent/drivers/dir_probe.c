@@ -14,10 +14,12 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "io/fs.h"
 #include "io/loop.h"
 #include "io/thread.h"
 #include "pure/fnv.h"
 
+enum { MOUNTS_MAX_BYTES = 16 << 20 };
 enum { SILENCE_S = 10 };            /* a sleeping disk wakes up sooner */
 #define PATIENCE  (500 * ATL_MS)    /* then the status comes from the last answer */
 #define TRUST_AGE (15 * ATL_SECOND) /* then somebody may have mounted a share there */
@@ -29,6 +31,7 @@ struct folder {
     uint64_t started; /* counts the probes */
     uint64_t ended;
     atl_ns started_at;
+    uint64_t mounts; /* a hash of the mounts on the path, from when the probe was found hanging; 0: not yet */
     /* The last answer. */
     uint64_t settings; /* a hash */
     bool has_created;
@@ -49,12 +52,50 @@ static pthread_cond_t answered = PTHREAD_COND_INITIALIZER;
 static struct folder *first;
 static _Thread_local bool is_probe;
 
+static bool hangs(const struct folder *folder)
+{
+    return folder->started > folder->ended &&
+           atl_clock_monotonic() - folder->started_at >= SILENCE_S * ATL_SECOND;
+}
+
+/* Hashes the ids of the mounts that lead to the path. It does not touch them. */
+static uint64_t hash_mounts(const char *path)
+{
+    ATL_BUF_AT_EXIT struct atl_buf table = {0};
+    uint64_t hash = ATL_FNV64_INIT;
+    if (atl_fs_read("/proc/self/mountinfo", MOUNTS_MAX_BYTES, NULL, &table, NULL) != ATL_OK)
+        return hash;
+    for (char *rest = table.data, *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *id = strsep(&line, " ");
+        const char *place = NULL;
+        for (int field = 0; field < 4; field++)
+            place = strsep(&line, " ");
+        if (place != NULL && strncmp(path, place, strlen(place)) == 0)
+            hash = atl_fnv64_text(hash, id);
+    }
+    return hash;
+}
+
+/* The probe of a share that was unmounted may never end. */
+static bool is_remounted(struct folder *folder)
+{
+    if (!hangs(folder))
+        return false;
+    const uint64_t mounts = hash_mounts(folder->path);
+    if (folder->mounts == 0)
+        folder->mounts = mounts;
+    return folder->mounts != mounts;
+}
+
+/* A new entry hides an older one of its path. */
 static struct folder *find_folder(const char *path)
 {
-    for (struct folder *folder = first; folder != NULL; folder = folder->next)
-        if (strcmp(folder->path, path) == 0)
-            return folder;
-    struct folder *folder = atl_new0(struct folder);
+    struct folder *folder = first;
+    while (folder != NULL && strcmp(folder->path, path) != 0)
+        folder = folder->next;
+    if (folder != NULL && !is_remounted(folder))
+        return folder;
+    folder = atl_new0(struct folder);
     folder->path = atl_strdup(path);
     folder->next = first;
     first = folder;
@@ -145,6 +186,7 @@ static bool start_probe(struct folder *folder, const struct storage_definition *
     }
     (void)pthread_detach(thread);
     folder->started++;
+    folder->mounts = 0;
     folder->started_at = atl_clock_monotonic();
     return true;
 }
@@ -163,12 +205,6 @@ static bool wait_for_probe(struct folder *folder, const struct storage_definitio
     while (folder->ended < awaited && pthread_cond_clockwait(&answered, &lock, CLOCK_MONOTONIC, &until) == 0)
         continue;
     return folder->ended >= awaited;
-}
-
-static bool hangs(const struct folder *folder)
-{
-    return folder->started > folder->ended &&
-           atl_clock_monotonic() - folder->started_at >= SILENCE_S * ATL_SECOND;
 }
 
 /* Returns true if the folder's answer is about this storage. */

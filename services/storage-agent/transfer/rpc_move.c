@@ -137,10 +137,10 @@ static enum atl_code receive_as_image(struct storage_wire *wire, struct atl_erro
 {
     struct storage_copy *copy = wire->copy;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code =
-        copy->driver->fill(copy->storage, &copy->slot, copy->size_bytes,
-                           &(const struct storage_fs_options){.filesystem = "ext4"},
-                           &(const struct storage_folder_copy){.cancel = &copy->cancel}, err);
+    enum atl_code code = copy->driver->fill(
+        copy->storage, &copy->slot, copy->size_bytes,
+        &(const struct storage_fs_options){.filesystem = "ext4"},
+        &(const struct storage_folder_copy){.cancel = &copy->cancel, .progress = &copy->progress}, err);
     if (code == ATL_OK)
         code = files_mount_image(copy->slot.fd, &folder, err);
     if (code == ATL_OK)
