@@ -27,6 +27,8 @@ target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c content/rpc_about.c
 atl_service(storage-files files/helper.c LIBS storage_agent_drivers)
 atl_service(storage-tar files/tar.c LIBS atl_file_streams)
 add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar)
+target_sources(storage_agent_drivers PRIVATE drivers/scratch.c)
+target_sources(atoll-storage-agent PRIVATE volumes/scratch.c)
 add_subdirectory(backup)
 add_subdirectory(core/ceph)
 add_subdirectory(ceph)

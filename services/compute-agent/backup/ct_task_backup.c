@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <linux/ioprio.h>
 #include <linux/magic.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -18,6 +17,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "backup/ct_backup.h"
+#include "backup/scratch.h"
 #include "core/ct/backup.h"
 #include "core/ct/slots.h"
 #include "guest/crash.h"
@@ -26,6 +26,8 @@
 #include "tree/txn.h"
 
 enum { SETTLE_S = 1, IONICE_IDLE = 8 };
+
+#define UNLIMITED_BYTES (UINT64_C(1) << 40) /* stands for the size of a folder without a quota */
 
 enum method { READ_STOPPED, READ_AFTER_STOP, READ_SNAPSHOT, READ_TWICE };
 
@@ -36,9 +38,12 @@ struct backup_op {
     struct compute_archive archive;
     enum method method;
     const char *snapshot;
-    bool has_device; /* a volume has no folder for other files */
-    bool was_frozen; /* by the user */
-    bool has_paused; /* the hook script has seen the pause */
+    struct compute_scratch scratch;
+    uint64_t size_bytes;    /* of all volumes */
+    int64_t settled_before; /* for a snapshot; see FilesSpec */
+    bool has_root_file;     /* the root volume lies in a folder of a local storage */
+    bool was_frozen;        /* by the user */
+    bool has_paused;        /* the hook script has seen the pause */
     atl_ns frozen_at;
 };
 
@@ -108,13 +113,30 @@ static bool is_scratch_faster(const struct backup_op *op)
     return statfs(spec->volume[0]->mount->source, &system) == 0 && system.f_type == EXT4_SUPER_MAGIC;
 }
 
+/*
+ * A snapshot that copies the volume would read everything, and lose the ctimes of a folder's files. A native
+ * one keeps the inode numbers and the ctimes, so an incremental backup still finds the unchanged files.
+ */
+static bool has_useful_snapshots(const struct backup_op *op, const Atoll__Storage__V1__VolumeInfo *info)
+{
+    const bool is_incremental =
+        op->transfer.spec->pxar && strcmp(op->transfer.job->change_detection, "metadata") == 0;
+    return info->snapshots != NULL && (!is_incremental || strcmp(info->snapshots, "native") == 0);
+}
+
+static void count_volume(struct backup_op *op, const Atoll__Storage__V1__VolumeInfo *info, bool is_root)
+{
+    if (is_root)
+        op->has_root_file = !info->grows_outside && !info->shared;
+    op->size_bytes += info->size_bytes != 0 ? info->size_bytes : UNLIMITED_BYTES;
+    op->transfer.total_bytes += info->used_bytes;
+}
+
 static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
     const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
-    /* A snapshot that copies the volumes would read everything, and lose the ctimes of a folder's files. */
-    bool takes_snapshot = strcmp(op->backup->mode, "snapshot") == 0 &&
-                          !(spec->pxar && strcmp(op->transfer.job->change_detection, "metadata") == 0);
+    bool takes_snapshot = strcmp(op->backup->mode, "snapshot") == 0;
     for (size_t i = 0; i < spec->n_volume; i++) {
         Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
@@ -126,9 +148,8 @@ static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
             compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
         if (code != ATL_OK)
             return code;
-        takes_snapshot = takes_snapshot && info->snapshots != NULL;
-        op->has_device = op->has_device || info->grows_outside;
-        op->transfer.total_bytes += info->used_bytes;
+        takes_snapshot = takes_snapshot && has_useful_snapshots(op, info);
+        count_volume(op, info, i == 0);
         if (info->is_base)
             pb_lxc_mount_set_ro(mount, true);
         atl_task_log(worker->task, "including %s ('/%s')", mount->slot, spec->volume[i]->path);
@@ -234,11 +255,28 @@ static enum atl_code read_from_snapshot(struct backup_op *op, struct atl_error *
     return ATL_OK;
 }
 
+/* A write through a memory mapping changes the ctime only if the page was clean. */
+static enum atl_code sync_folders(const struct backup_op *op, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__FilesSpec *spec = op->transfer.spec;
+    for (size_t i = 0; spec->pxar && i < spec->n_volume; i++) {
+        const Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
+        ATL_CLOSE_AT_EXIT int fd = open(mount->source, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd >= 0 && syncfs(fd) != 0)
+            return atl_fail(err, ATL_E_IO, NULL, "cannot write the cached data of %s: %s", mount->slot,
+                            strerror(errno));
+    }
+    return ATL_OK;
+}
+
 static enum atl_code take_snapshot(struct backup_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
     atl_task_log(worker->task, "taking the storage snapshot '%s'", op->snapshot);
+    op->settled_before = atl_clock_wall_seconds() - SETTLE_S;
     enum atl_code code = compute_ct_quiesce_images(worker, is_backed_up, worker, COMPUTE_CT_SYNC, err);
+    if (code == ATL_OK)
+        code = sync_folders(op, err);
     if (code == ATL_OK)
         code = snapshot_volumes(worker, COMPUTE_VOLUME_DRAFT, op->snapshot, err);
     if (code == ATL_OK)
@@ -255,27 +293,35 @@ static enum atl_code take_snapshot(struct backup_op *op, struct atl_error *err)
     return code == ATL_OK ? read_from_snapshot(op, err) : code;
 }
 
-/* The scratch file has no name. By default it lies on the root volume's storage, like a snapshot. */
+/* The second pass may copy each file again. A scratch volume is too small to fill its thin storage. */
+static enum atl_code open_scratch_on_storage(struct backup_op *op, struct atl_error *err)
+{
+    struct compute_guest_task *guest = &op->worker->guest;
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    const char *root = compute_ct_slot_volume(&op->worker->doc, "rootfs");
+    uint64_t bytes = 2 * op->size_bytes;
+    enum atl_code code = compute_scratch_find_storage(guest, root, &op->scratch.storage, err);
+    if (code == ATL_OK && op->scratch.storage != NULL)
+        code = compute_guest_check_storage(guest, op->scratch.storage, NULL, &status, err);
+    if (code != ATL_OK)
+        return code;
+    if (status == NULL) {
+        compute_scratch_log_root_disk(guest, "rootfs", "the volume is not on a thin storage; set `tmpdir`");
+        return compute_scratch_open(&op->scratch, bytes, err);
+    }
+    const uint64_t room = compute_scratch_room(status->avail_bytes, status->total_bytes) / 16 * 15;
+    return compute_scratch_open(&op->scratch, bytes < room ? bytes : room, err);
+}
+
+/* By default the scratch space lies on the root volume's storage, like a snapshot. */
 static enum atl_code open_scratch(struct backup_op *op, struct atl_error *err)
 {
-    const Atoll__Lxc__V1__Mount *root = op->transfer.spec->volume[0]->mount;
-    const char *folder = op->backup->tmpdir;
-    if (folder == NULL && op->has_device)
-        folder = "/var/tmp";
-    if (folder == NULL)
-        folder = atl_arena_strndup(&op->worker->arena, root->source,
-                                   (size_t)(strrchr(root->source, '/') - root->source));
-    atl_close_ptr(&op->transfer.scratch_fd);
-    op->transfer.scratch_fd = open(folder, O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
-    if (op->transfer.scratch_fd < 0 && errno == EOPNOTSUPP) {
-        char *name = atl_arena_format(&op->worker->arena, "%s/.scratch-XXXXXX", folder);
-        op->transfer.scratch_fd = mkostemp(name, O_CLOEXEC);
-        (void)unlink(name); /* absent after a failure */
-    }
-    if (op->transfer.scratch_fd < 0)
-        return atl_fail(err, ATL_E_IO, "tmpdir", "cannot create a scratch file in '%s': %s", folder,
-                        strerror(errno));
-    return ATL_OK;
+    const char *root = op->transfer.spec->volume[0]->mount->source;
+    op->scratch.path = op->backup->tmpdir;
+    if (op->scratch.path == NULL && op->has_root_file)
+        op->scratch.path = atl_arena_strndup(&op->worker->arena, root, (size_t)(strrchr(root, '/') - root));
+    return op->scratch.path != NULL ? compute_scratch_open(&op->scratch, 0, err)
+                                    : open_scratch_on_storage(op, err);
 }
 
 static enum atl_code prepare_passes(struct backup_op *op, struct atl_error *err)
@@ -289,7 +335,11 @@ static enum atl_code prepare_passes(struct backup_op *op, struct atl_error *err)
     op->transfer.spec->monitor_folder = compute_ct_folder(&worker->host, worker->vmid, &worker->arena);
     op->transfer.pause = pause_container;
     op->transfer.user = op;
-    enum atl_code code = open_scratch(op, err);
+    atl_close_ptr(&op->transfer.scratch_fd);
+    op->transfer.scratch_fd = -1;
+    enum atl_code code = op->scratch.folder_fd < 0 ? open_scratch(op, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = compute_scratch_create_file(&op->scratch, 0, &op->transfer.scratch_fd, err);
     /* A write sets the ctime when it begins. This short freeze waits for the writes that have begun. */
     if (code == ATL_OK)
         code = set_frozen(worker, true, err);
@@ -298,7 +348,9 @@ static enum atl_code prepare_passes(struct backup_op *op, struct atl_error *err)
 
 static enum atl_code read_files(struct backup_op *op, struct atl_error *err)
 {
-    pb_lxc_files_spec_set_settled_before(op->transfer.spec, atl_clock_wall_seconds() - SETTLE_S);
+    pb_lxc_files_spec_set_settled_before(op->transfer.spec, op->method == READ_SNAPSHOT
+                                                                ? op->settled_before
+                                                                : atl_clock_wall_seconds() - SETTLE_S);
     enum atl_code code = op->method == READ_TWICE ? prepare_passes(op, err) : ATL_OK;
     return code == ATL_OK ? compute_ct_transfer_wait(op->worker, &op->transfer, err) : code;
 }
@@ -394,8 +446,11 @@ enum atl_code compute_ct_task_backup(struct atl_task *task, const uint8_t *spec,
     enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
     if (code != ATL_OK)
         return code;
-    struct backup_op op = {
-        .worker = &worker, .backup = worker.spec->backup, .transfer.scratch_fd = -1, .archive.fd = -1};
+    struct backup_op op = {.worker = &worker,
+                           .backup = worker.spec->backup,
+                           .transfer.scratch_fd = -1,
+                           .archive.fd = -1,
+                           .scratch = {.guest = &worker.guest, .folder_fd = -1}};
     code = plan_backup(&op, err);
     if (code == ATL_OK)
         code = lock_container(&op, err);
@@ -408,5 +463,7 @@ enum atl_code compute_ct_task_backup(struct atl_task *task, const uint8_t *spec,
     }
     compute_archive_close(&op.archive);
     atl_close_ptr(&op.transfer.scratch_fd);
+    atl_close_ptr(&op.scratch.folder_fd);
+    compute_scratch_free_volume(&worker.guest, op.scratch.volid);
     return code;
 }

@@ -3,6 +3,7 @@
 #define COMPUTE_BACKUP_VM_BACKUP_H
 
 #include "backup/backup.h"
+#include "backup/scratch.h"
 #include "core/vm/backup.h"
 #include "disks/operation.h"
 #include "io/process.h"
@@ -13,6 +14,13 @@ struct json_object;
 enum { COMPUTE_VM_BACKUP_DISKS_MAX = 64 };
 
 atl_task_fn compute_vm_task_backup, compute_vm_task_restore;
+
+/* --- vm_scratch.c --- */
+
+/* Records a scratch volume, or the path of a scratch file, for the end of the operation. name may be NULL. */
+void compute_vm_note_scratch(struct compute_vm_task *worker, const char *name);
+/* Removes them. QEMU should have closed them. */
+void compute_vm_free_scratch(struct compute_vm_task *worker);
 
 /* --- vm_contents.c; for methods --- */
 
@@ -93,9 +101,21 @@ struct compute_vm_source {
     Atoll__Backup__V1__ImageDisk *image;
     /* While QEMU has the disk open: */
     const char *node;
-    const char *device; /* QOM path */
-    int scratch_fd;     /* -1: none */
+    const char *device;              /* QOM path */
+    struct compute_scratch *scratch; /* may be that of several disks; NULL: none */
+    int scratch_fd;                  /* -1: none */
 };
+
+/* vm_scratch.c: the scratch files of the sources that QEMU can write. */
+
+/* is_paused: the guest stays paused. Call compute_vm_close_scratch() in any case. */
+ATL_MUST_CHECK enum atl_code compute_vm_open_scratch(struct compute_vm_task *worker,
+                                                     struct compute_vm_source *sources, size_t count,
+                                                     bool is_paused, struct atl_error *err);
+/* Errors: ATL_E_LIMIT the space is nearly full. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_scratch(const struct compute_vm_source *source,
+                                                      struct atl_error *err);
+void compute_vm_close_scratch(struct compute_vm_source *source);
 
 /* vm_bitmap.c. `bitmaps` is a list as QEMU or qemu-img prints it, or NULL. */
 

@@ -1,24 +1,17 @@
 /* The task that backs up one VM. It is an operation (disks/operation.h) with the lock `backup`. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "atoll/backup/v1/image.msg.h"
-#include "atoll/storage/v1/volume.msg.h"
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "tree/txn.h"
 
 enum { FIRMWARE_MAX = 64 << 20, DEFAULT_STOPWAIT_MINUTES = 10 };
-
-/* Guests' thin disks may share the file system with the scratch files, so a backup never fills it. */
-static const uint64_t reserve_max_bytes = UINT64_C(1) << 30;
 
 struct backup {
     struct compute_vm_task *worker;
@@ -28,9 +21,8 @@ struct backup {
     struct compute_vm_mover mover;
     struct compute_vm_source sources[COMPUTE_VM_BACKUP_DISKS_MAX];
     size_t source_count;
-    bool is_live;        /* QEMU has the disks open */
-    bool has_shut_down;  /* mode stop */
-    const char *scratch; /* the folder of the fleecing storage, or NULL */
+    bool is_live;       /* QEMU has the disks open */
+    bool has_shut_down; /* mode stop */
 };
 
 static void backup_done(struct backup *backup)
@@ -38,7 +30,7 @@ static void backup_done(struct backup *backup)
     compute_vm_mover_done(&backup->mover);
     compute_archive_close(&backup->archive);
     for (size_t i = 0; i < backup->source_count; i++)
-        atl_close_ptr(&backup->sources[i].scratch_fd);
+        compute_vm_close_scratch(&backup->sources[i]);
 }
 
 static bool has_mode(const struct backup *backup, const char *mode)
@@ -54,11 +46,6 @@ static bool was_running(struct compute_vm_task *worker)
 static enum atl_code run_hook(const struct backup *backup, const char *phase, struct atl_error *err)
 {
     return compute_backup_run_hook(backup->worker->task, backup->spec, phase, err);
-}
-
-static const char *folder_of(const char *path, struct atl_arena *arena)
-{
-    return atl_arena_strndup(arena, path, (size_t)(strrchr(path, '/') - path));
 }
 
 /* --- the contents --- */
@@ -118,86 +105,18 @@ static enum atl_code collect_contents(struct backup *backup, struct atl_error *e
     return compute_guest_read_firewall(&backup->worker->guest, &backup->mover.job->contents->firewall, err);
 }
 
-/* --- scratch space --- */
-
-/* A small volume shows where the storage keeps the guest's files. The end of the operation frees it. */
-static enum atl_code find_fleecing_folder(struct backup *backup, struct atl_error *err)
-{
-    struct compute_vm_task *worker = backup->worker;
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
-    const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const char *volid = NULL;
-    request.storage = backup->spec->fleecing_storage;
-    request.vmid = worker->spec->vmid;
-    request.size_bytes = 4096;
-    pb_storage_alloc_request_set_purpose(&request, "images");
-    pb_storage_alloc_request_set_format(&request, "raw");
-    enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
-    if (code == ATL_OK)
-        code = compute_vm_volume_info(worker, volid, &info, err);
-    if (code != ATL_OK)
-        return code;
-    if (info->kind != NULL && strcmp(info->kind, "file") != 0)
-        return atl_fail(err, ATL_E_INVALID, "fleecing",
-                        "the fleecing storage must keep its volumes in files");
-    backup->scratch = folder_of(info->path, &worker->arena);
-    return ATL_OK;
-}
-
-/* The file loses its name at once. AppArmor still knows that name when QEMU receives the descriptor. */
-static enum atl_code open_scratch(const struct backup *backup, struct compute_vm_source *source,
-                                  struct atl_error *err)
-{
-    struct compute_vm_task *worker = backup->worker;
-    const char *folder = backup->scratch;
-    if (folder == NULL)
-        folder = source->is_local
-                     ? folder_of(source->path, &worker->arena)
-                     : atl_arena_format(&worker->arena, "%s/compute-agent", atl_task_state_dir(worker->task));
-    char *path = atl_arena_format(&worker->arena, "%s/.atoll-scratch-XXXXXX", folder);
-    source->scratch_fd = mkostemp(path, O_CLOEXEC);
-    if (source->scratch_fd < 0 || unlink(path) != 0 ||
-        ftruncate(source->scratch_fd, (off_t)source->image->size_bytes) != 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot create a scratch file in '%s': %s", folder,
-                        strerror(errno));
-    return ATL_OK;
-}
-
-static enum atl_code check_scratch(const struct backup *backup, struct atl_error *err)
-{
-    for (const struct compute_vm_source *at = backup->sources; at < backup->sources + backup->source_count;
-         at++) {
-        struct statvfs space;
-        struct stat about;
-        if (at->scratch_fd < 0 || fstatvfs(at->scratch_fd, &space) != 0 || fstat(at->scratch_fd, &about) != 0)
-            continue;
-        uint64_t reserve = (uint64_t)space.f_blocks * space.f_frsize / 100;
-        if (about.st_blocks > 0 && (uint64_t)space.f_bavail * space.f_frsize <
-                                       (reserve < reserve_max_bytes ? reserve : reserve_max_bytes))
-            return atl_fail(err, ATL_E_LIMIT, NULL,
-                            "the scratch space is full; free space for %s, or choose a fleecing storage",
-                            at->disk->name);
-    }
-    return ATL_OK;
-}
-
 /* --- the moment of the backup --- */
 
 static enum atl_code prepare_exports(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_task *worker = backup->worker;
     enum atl_code code = compute_vm_export_begin(worker, err);
-    if (code == ATL_OK && backup->spec->fleecing_storage != NULL)
-        code = find_fleecing_folder(backup, err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
-        struct compute_vm_source *source = &backup->sources[i];
-        if (source->disk->drive == NULL)
-            continue;
-        code = compute_vm_export_find(worker, source, err);
-        if (code == ATL_OK && !source->disk->drive->ro)
-            code = open_scratch(backup, source, err);
-    }
-    return code;
+    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
+        if (backup->sources[i].disk->drive != NULL)
+            code = compute_vm_export_find(worker, &backup->sources[i], err);
+    if (code != ATL_OK)
+        return code;
+    return compute_vm_open_scratch(worker, backup->sources, backup->source_count, !was_running(worker), err);
 }
 
 static enum atl_code copy_firmware(struct backup *backup, const struct compute_vm_source *source,
@@ -347,8 +266,8 @@ static enum atl_code transfer(struct backup *backup, struct atl_error *err)
     enum atl_code code = compute_vm_mover_start(mover, err);
     while (code == ATL_OK && mover->main.process != NULL) {
         code = compute_vm_mover_step(mover, err);
-        if (code == ATL_OK && mover->main.process != NULL)
-            code = check_scratch(backup, err);
+        for (size_t i = 0; code == ATL_OK && mover->main.process != NULL && i < backup->source_count; i++)
+            code = compute_vm_check_scratch(&backup->sources[i], err);
         compute_crash_at_step(backup->worker->task, "vm-backup-moving");
     }
     if (code == ATL_OK)
@@ -387,9 +306,8 @@ static enum atl_code back_up(struct compute_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
-static enum atl_code settle_backup(struct compute_op *op, struct atl_error *err)
+static enum atl_code settle_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
-    struct compute_vm_task *worker = op->worker;
     struct atl_error error = {0};
     enum atl_code code = ATL_OK;
     if (!compute_vm_is_active(worker)) {
@@ -406,6 +324,14 @@ static enum atl_code settle_backup(struct compute_op *op, struct atl_error *err)
     if (code == ATL_OK && worker->driver->volumes != NULL)
         compute_vm_export_close_files(worker);
     return code == ATL_OK ? thawed : code;
+}
+
+static enum atl_code settle_backup(struct compute_op *op, struct atl_error *err)
+{
+    const enum atl_code code = settle_guest(op->worker, err);
+    if (code == ATL_OK)
+        compute_vm_free_scratch(op->worker);
+    return code;
 }
 
 static enum atl_code check_backup(struct compute_op *op, struct atl_error *err)
@@ -425,12 +351,7 @@ enum atl_code compute_vm_task_backup(struct atl_task *task, const uint8_t *spec,
     enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
     if (code != ATL_OK)
         return code;
-    const struct compute_operation operation = {.name = "backup",
-                                                .lock = "backup",
-                                                .check = check_backup,
-                                                .work = back_up,
-                                                .settle = settle_backup,
-                                                .creates_volumes =
-                                                    worker.spec->backup->fleecing_storage != NULL};
+    const struct compute_operation operation = {
+        .name = "backup", .lock = "backup", .check = check_backup, .work = back_up, .settle = settle_backup};
     return compute_vm_operate(&worker, &operation, err);
 }

@@ -269,6 +269,14 @@ enum storage_content storage_volume_shown_as(const struct storage_volume *volume
     return folder ? STORAGE_ROOTDIR : volume->content;
 }
 
+bool storage_plan_is_thin(const struct storage_definition *storage, bool is_zeroed)
+{
+    if (storage_access_of(storage) != STORAGE_DEVICES)
+        return storage->formats != 0 && storage->preallocation <= STORAGE_PREALLOCATE_METADATA;
+    const bool reserves = strncmp(storage->type_name, "zfs", 3) == 0 && !storage_settings(storage)->sparse;
+    return is_zeroed && !reserves;
+}
+
 uint64_t storage_plan_step(const struct storage_definition *storage, enum storage_format format,
                            uint64_t size_bytes)
 {

@@ -64,6 +64,9 @@ const char *storage_volume_path(const struct storage_definition *storage, const 
 /* Returns the content type for the API. A raw disk is `rootdir` if a container owns it. */
 enum storage_content storage_volume_shown_as(const struct storage_volume *volume, bool owner_is_container);
 
+/* True if a new volume takes space only when it is written. is_zeroed: as the storage reports it. */
+bool storage_plan_is_thin(const struct storage_definition *storage, bool is_zeroed);
+
 /* The bytes of a new image that are preallocated at a time. A step takes a few seconds on a slow storage. */
 uint64_t storage_plan_step(const struct storage_definition *storage, enum storage_format format,
                            uint64_t size_bytes);

@@ -229,7 +229,7 @@ static bool parse_disk(const char *name, struct storage_volume *ret_volume)
     return true;
 }
 
-bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume)
+static bool read_plain(const char *file, struct storage_volume *ret_volume)
 {
     const bool is_folder = strncmp(file, "subvol-", 7) == 0 || strncmp(file, "basevol-", 8) == 0;
     struct storage_volume volume = {.base = strncmp(file, "base", 4) == 0, .is_plain = true};
@@ -252,6 +252,30 @@ bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume
     return true;
 }
 
+#define SCRATCH_INFIX "-scratch.atoll."
+
+bool storage_name_is_scratch(const char *file)
+{
+    const char *owner = strchr(file, '-');
+    const char *rest = owner != NULL ? strchr(owner + 1, '-') : NULL;
+    return rest != NULL && strncmp(rest, SCRATCH_INFIX, strlen(SCRATCH_INFIX)) == 0;
+}
+
+bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume)
+{
+    return !storage_name_is_scratch(file) && read_plain(file, ret_volume);
+}
+
+bool storage_volume_of_scratch(const char *storage, uint32_t vmid, bool is_folder, const char *tag,
+                               struct storage_volume *ret_volume)
+{
+    char file[STORAGE_FILE_MAX];
+    const int length =
+        snprintf(file, sizeof file, "%s-%u" SCRATCH_INFIX "%s", is_folder ? "subvol" : "vm", vmid, tag);
+    return length < (int)sizeof file && read_plain(file, ret_volume) &&
+           atl_copy(ret_volume->storage, sizeof ret_volume->storage, storage);
+}
+
 /* Parses "vm-100-disk-0". For a linked clone, the name of the base volume precedes it. */
 static bool parse_plain(const char *name, struct storage_volume *ret_volume)
 {
@@ -259,7 +283,7 @@ static bool parse_plain(const char *name, struct storage_volume *ret_volume)
     struct storage_volume below;
     char first[STORAGE_FILE_MAX] = "";
     if (slash == NULL)
-        return storage_volume_of_plain(name, ret_volume);
+        return read_plain(name, ret_volume);
     if ((size_t)(slash - name) >= sizeof first)
         return false;
     memcpy(first, name, (size_t)(slash - name));

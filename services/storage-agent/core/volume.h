@@ -105,8 +105,17 @@ const char *storage_volume_to_text(const struct storage_volume *volume, struct a
 bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const char *file,
                             struct storage_volume *ret_volume);
 
-/* Builds the volume for a plain name such as "vm-100-disk-0". Returns false if the name has no owner. */
+/*
+ * Builds the volume for a plain name such as "vm-100-disk-0". Returns false for names that lists omit: those
+ * without an owner, and those of scratch volumes.
+ */
 bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume);
+
+/* A scratch volume has the plain name vm-ID-scratch.atoll.TAG, or subvol-... if it is a folder. */
+bool storage_name_is_scratch(const char *file);
+/* Returns false if the tag is invalid or too long. */
+bool storage_volume_of_scratch(const char *storage, uint32_t vmid, bool is_folder, const char *tag,
+                               struct storage_volume *ret_volume);
 
 /* True if the file name has the id of the guest whose folder holds it. */
 bool storage_volume_names_owner(const struct storage_volume *volume);

@@ -4,6 +4,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "transfer/copy_job.h"
+#include "volumes/scratch.h"
 #include "worker/worker.h"
 
 struct alloc_op {
@@ -126,6 +127,10 @@ void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *inpu
     struct storage_job *job = storage_job_new(user, request, input, NULL);
     if (job == NULL)
         return;
+    if (strcmp(params->purpose, "scratch") == 0) {
+        storage_alloc_scratch(job);
+        return;
+    }
     struct storage_alloc_options options = {.vmid = params->vmid,
                                             .purpose = purpose_of(params->purpose),
                                             .format = params->format,

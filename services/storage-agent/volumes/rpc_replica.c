@@ -11,6 +11,7 @@
 #include "io/fs.h"
 #include "pure/storage_map.h"
 #include "transfer/copy_job.h"
+#include "volumes/scratch.h"
 
 static struct storage_replica replica_of(const struct storage_job *job,
                                          const Atoll__Storage__V1__ReplicaRequest *params)
@@ -42,14 +43,9 @@ static enum atl_code check_volume(struct storage_job *job)
 /* A node that has lost a guest may not know it yet. It must not touch the volumes of the new owner. */
 static enum atl_code check_guest_elsewhere(struct storage_job *job, uint32_t vmid)
 {
-    static const char *const folders[] = {"qemu-server", "lxc"};
-    for (size_t i = 0; i < ATL_COUNT(folders); i++) {
-        const char *path =
-            atl_arena_format(&job->arena, "nodes/%s/%s/%" PRIu32 ".conf", job->agent->node, folders[i], vmid);
-        if (atl_tree_cache_get(job->agent->tree_cache, path) != NULL)
-            job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "guest %" PRIu32 " belongs to node '%s'", vmid,
-                                 job->agent->node);
-    }
+    if (storage_job_has_guest(job, vmid))
+        job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "guest %" PRIu32 " belongs to node '%s'", vmid,
+                             job->agent->node);
     return job->code;
 }
 

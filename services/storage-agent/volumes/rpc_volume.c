@@ -4,10 +4,12 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
 #include "drivers/device.h"
+#include "drivers/scratch.h"
 #include "import/import.h"
 #include "pure/storage_map.h"
 #include "transfer/copy_job.h"
 #include "volumes/rpc_replica.h"
+#include "volumes/scratch.h"
 
 /* --- Path, Prepare and Release --- */
 
@@ -83,6 +85,9 @@ static void inspect_volume(struct storage_job *job)
                                               .for_qemu = params->for_qemu,
                                               .arena = &job->arena};
     job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK && op->prepares && job->volume.is_plain &&
+        storage_name_is_scratch(job->volume.file))
+        job->code = storage_scratch_hold(&job->volume, params->holder_pid, &job->err);
     if (job->code == ATL_OK && op->prepares && job->driver->prepare != NULL)
         job->code = job->driver->prepare(job->storage, &job->volume, &preparation, &job->err);
     if (job->code == ATL_OK)
@@ -311,6 +316,7 @@ static void check_storage(struct storage_job *job)
         reply->has_avail_bytes = reply->has_total_bytes = code == ATL_OK;
         reply->avail_bytes = usage.avail_bytes;
         reply->total_bytes = usage.total_bytes;
+        pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
         pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
         pb_storage_check_reply_set_stream(reply, atl_storage_type_stream(job->storage->type_name));
@@ -403,4 +409,5 @@ void storage_serve_volumes(struct storage_agent *agent)
     };
     atl_bus_serve(agent->bus, &atl_svc_storage_v1_Volumes, handlers, ATL_COUNT(handlers), agent);
     storage_serve_replica_digests(agent);
+    storage_start_scratch_sweep(agent);
 }

@@ -200,11 +200,18 @@ static void trim_range(const struct backup_image_disk *disk, uint64_t offset, ui
     (void)end_request(nbd_trim(disk->nbd, size, offset, 0)); /* a failure only costs scratch space */
 }
 
-void backup_image_disk_release(const struct backup_image_disk *disk)
+/* QEMU writes to the page cache. If the storage rejects a page later, a read may silently return other data.
+ */
+enum atl_code backup_image_disk_release(const struct backup_image_disk *disk, struct atl_error *err)
 {
     uint64_t end = disk->spec->size_bytes;
+    if (disk->spec->has_scratch_fd &&
+        sync_file_range(disk->spec->scratch_fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "the scratch space of %s has failed: %s", disk->spec->device,
+                        strerror(errno));
     for (uint64_t at = 0; at < end; at += RANGE_MAX)
         trim_range(disk, at, end - at < RANGE_MAX ? end - at : RANGE_MAX);
+    return ATL_OK;
 }
 
 static bool read_file(int fd, uint64_t offset, uint8_t *data, size_t size)

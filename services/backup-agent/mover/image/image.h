@@ -57,8 +57,10 @@ ATL_MUST_CHECK enum atl_code backup_image_disk_changes(const struct backup_image
 ATL_MUST_CHECK enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint64_t offset,
                                                     void *data, size_t size, bool *ret_zero,
                                                     struct atl_error *err);
-/* Tells QEMU that the backup needs nothing more of this disk. */
-void backup_image_disk_release(const struct backup_image_disk *disk);
+/* Tells QEMU that the backup needs nothing more of this disk. Errors: ATL_E_IO the scratch space has failed.
+ */
+ATL_MUST_CHECK enum atl_code backup_image_disk_release(const struct backup_image_disk *disk,
+                                                       struct atl_error *err);
 /* The disk must be new: zeros are not written. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint64_t offset,
                                                      const uint8_t *data, size_t size, struct atl_error *err);

@@ -139,9 +139,10 @@ static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_ba
         code = backup_image_disk_map(disk, &job->arena, err);
     if (code == ATL_OK)
         code = atl_pbs_backup_add_image(backup, &image, &written, err);
+    if (code == ATL_OK)
+        code = backup_image_disk_release(disk, err);
     if (code != ATL_OK)
         return code;
-    backup_image_disk_release(disk);
     backup_image_log("%s: %s, read %.1f of %.1f MiB, sent %.1f MiB", disk->spec->device,
                      written.incremental ? "incremental" : "full", mib(written.progress.done_bytes),
                      mib(image.size), mib(written.progress.transferred_bytes));

@@ -87,9 +87,7 @@ static enum atl_code write_disk(struct writer *writer, size_t index, struct atl_
     enum atl_code code = backup_image_disk_map(disk, &writer->job->arena, err);
     for (uint64_t at = 0; code == ATL_OK && at < disk->spec->size_bytes; at += BACKUP_IMAGE_CHUNK)
         code = write_chunk(writer, index, at, err);
-    if (code == ATL_OK)
-        backup_image_disk_release(disk);
-    return code;
+    return code == ATL_OK ? backup_image_disk_release(disk, err) : code;
 }
 
 enum atl_code backup_image_vma_write(struct backup_image_job *job, struct atl_error *err)
