@@ -44,6 +44,7 @@ atl_script_test(component vm_devices test_vm_devices.py 600)
 atl_script_test(component vm_settings test_vm_settings.py 900)
 atl_script_test(component vm_snapshots test_vm_snapshots.py 900)
 atl_script_test(component vm_backup test_vm_backup.py 900)
+atl_script_test(component device_backup test_device_backup.py 900)
 atl_script_test(component vm test_vm.py 900)
 
 add_executable(atl_bus_node bus_node.c)

@@ -26,6 +26,7 @@ from support.ct_node import NODE, CtNode, read
 from support.deploy import certs
 from support.namespaces import isolate
 from support.paths import TOP
+from support.plugins import detach_devices, install_plugins
 from support.rest import ApiError, Rest
 from support.snapshots import chunk_path, hash_name, pbsblob, write_index
 from support.wait import wait_for, wait_for_api
@@ -619,6 +620,41 @@ class Live(Case):
                 os.rename(chunk, chunk + ".away")
         self.fails("cannot read chunk", self.start_restore(143, volid, **{"live-restore": 1}))
         self.assert_gone(143)
+
+
+class Devices(Case):
+    @classmethod
+    def setUpClass(cls) -> None:
+        install_plugins(node.state)
+        for name, program in (("thin", "loop"), ("thick", "strict")):
+            (top / name).mkdir()
+            cls.addClassCleanup(detach_devices, str(top / name))
+            rest.post("/storage", storage=name, type="plugin", program=program, path=str(top / name), content="rootdir")
+
+    def test_the_scratch_space_lies_on_a_thin_storage_and_does_not_stay(self) -> None:
+        for vmid, storage, place in ((140, "thin", "is the volume 'thin:"), (141, "thick", "is on the node's root disk")):
+            self.create_filled(vmid, rootfs=f"{storage}:0.03")
+            expected = [describe(root_of(vmid) / tree) for tree in TREES]
+            self.assert_restores(self.back_up(vmid, "local", mode="suspend"), expected)
+            self.assertIn(place, self.log)
+            self.assertEqual(os.listdir(top / storage), [f"vm-{vmid}-disk-0"])
+        arm("ct-backup-frozen")
+        self.fails("interrupted", self.start_backup(140, "local", mode="suspend"))
+        wait_until_idle()
+        wait_for("the sweep", 60, lambda: os.listdir(top / "thin") == ["vm-140-disk-0"], 0.2)
+        self.assert_runs(140)
+
+    def test_an_incremental_backup_reads_a_native_snapshot(self) -> None:
+        self.create(142, rootfs="thin:0.03", mp0="thin:0.03,mp=/mnt/deep/extra,backup=1", mp1="local:0,mp=/mnt/scratch")
+        for tree in TREES:
+            fill(root_of(142) / tree)
+        time.sleep(2.1)  # younger files have no stamps
+        self.back_up(142, "plain")
+        (root_of(142) / "data" / "random").write_bytes(os.urandom(300001))
+        expected = [describe(root_of(142) / tree) for tree in TREES]
+        self.assert_restores(self.back_up(142, "plain"), expected)
+        self.assertIn("taking the storage snapshot", self.log)
+        self.assertIn("read 1 files with 300001 bytes", self.log)
 
 
 class Kills(Case):

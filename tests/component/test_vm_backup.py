@@ -46,7 +46,7 @@ def run(*words: object) -> str:
     return subprocess.run([str(word) for word in words], check=True, capture_output=True, text=True).stdout
 
 
-class VmBackup(unittest.TestCase):
+class VmCase(unittest.TestCase):
     env: NodeEnv
     top: Path
 
@@ -141,6 +141,16 @@ class VmBackup(unittest.TestCase):
         self.fails("interrupted", *path, **params)
         self.wait_idle()
 
+    def qemu_io(self, vmid: int, command: str) -> str:
+        return self.env.rest.post(self.env.path("qemu", vmid, "monitor"), command=f'qemu-io -d ua-scsi0 "{command}"')
+
+    def hold_live_restore(self, vmid: int, archive: str, **options: Any) -> tuple[str, str]:
+        """Returns the task and the pid of its worker, which has begun to copy the first disk."""
+        (self.top / "compute-agent" / "crash-at").write_text("vm-restore-pulling hold\n")
+        upid = self.env.rest.post(self.env.path("qemu"), vmid=vmid, archive=archive, **{"live-restore": 1}, **options)
+        return upid, wait_for("the held worker", 120, lambda: self.env.run(
+            "pgrep", "-r", "T", "-f", f":qmrestore:{vmid}:", check=False).stdout.strip(), 0.2)
+
     def foreign_archive(self, vmid: int, config: str, image: bytes = bytes(512), firewall: str = "[OPTIONS]\n") -> str:
         work = self.top / "work"
         for name, content in (("conf", config.encode()), ("fw", firewall.encode()), ("image", image)):
@@ -154,6 +164,8 @@ class VmBackup(unittest.TestCase):
     def archive_path(self, vmid: int) -> Path:
         return self.top / "files" / "dump" / self.backups("files", vmid)[-1].split("/")[-1]
 
+
+class VmBackup(VmCase):
     # --- stopped guests ---
 
     def test_archives_bring_back_every_disk_and_the_settings(self) -> None:
@@ -345,9 +357,6 @@ class VmBackup(unittest.TestCase):
 
     # --- guests that have a QEMU process but do not boot ---
 
-    def qemu_io(self, vmid: int, command: str) -> str:
-        return self.env.rest.post(self.env.path("qemu", vmid, "monitor"), command=f'qemu-io -d ua-scsi0 "{command}"')
-
     def test_bitmaps_survive_a_restart_and_a_move_but_no_crash(self) -> None:
         def crash() -> None:
             self.qemu_io(150, "flush")
@@ -448,13 +457,6 @@ class VmBackup(unittest.TestCase):
             self.assert_same(self.disk(166, "scsi0"), self.disk(167, "scsi0"))
             extents = json.loads(run("qemu-img", "map", "--output=json", self.disk(167, "scsi0")))
             self.assertLessEqual(sum(row["length"] for row in extents if row["present"]), 4 * MIB, storage)
-
-    def hold_live_restore(self, vmid: int, archive: str) -> tuple[str, str]:
-        """Returns the task and the pid of its worker, which has begun to copy the first disk."""
-        (self.top / "compute-agent" / "crash-at").write_text("vm-restore-pulling hold\n")
-        upid = self.env.rest.post(self.env.path("qemu"), vmid=vmid, archive=archive, **{"live-restore": 1})
-        return upid, wait_for("the held worker", 120, lambda: self.env.run(
-            "pgrep", "-r", "T", "-f", f":qmrestore:{vmid}:", check=False).stdout.strip(), 0.2)
 
     def test_statistics_do_not_crash_qemu_at_the_end_of_a_live_restore(self) -> None:
         def qmp(command: str, arguments: dict[str, Any]) -> Any:

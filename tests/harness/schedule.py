@@ -84,6 +84,7 @@ LONG = {
     "component.ct_debian": LongTest(150, CT),
     "component.ct_lifecycle": LongTest(80, (*CT, OPERATION, STORAGE)),
     "component.cut_uploads": LongTest(10, (GATEWAY + "upload.c", STORAGE)),
+    "component.device_backup": LongTest(200, (COMPUTE + "backup/", STORAGE + "drivers/scratch.", STORAGE + "volumes/scratch.")),
     "component.downloads": LongTest(60, DOWNLOAD),
     "component.import_pve": LongTest(80, IMPORT),
     "component.import_vmware": LongTest(180, (STORAGE + "import/", STORAGE + "core/import/", "common/import/",

@@ -22,7 +22,8 @@ struct compute_scratch {
     atl_ns checked_at;
 };
 
-/* Sets *ret_storage to the storage of the volume if that suits scratch space, and otherwise to NULL. */
+/* Sets *ret_storage to the volume's storage if that suits scratch space, or else to NULL. volid may also be a
+ * storage or a path. */
 ATL_MUST_CHECK enum atl_code compute_scratch_find_storage(struct compute_guest_task *guest, const char *volid,
                                                           const char **ret_storage, struct atl_error *err);
 /* Logs that this drive or mount point uses the root disk, and why. */

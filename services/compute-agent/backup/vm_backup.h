@@ -155,9 +155,20 @@ void compute_vm_export_close_files(struct compute_vm_task *worker);
 
 /* --- vm_live.c: a VM that runs while QEMU fills its volumes from an NBD server --- */
 
+/* A drive whose volume cannot have a backing image. */
+struct compute_vm_overlay {
+    struct compute_volume image; /* has the drive's name */
+    bool is_file;
+    const char *scratch_storage;                /* NULL: the root disk; then the volume may hold old data */
+    const Atoll__Storage__V1__VolumeInfo *info; /* of the prepared volume */
+    uint64_t backup_bytes;
+};
+
 struct compute_vm_live {
     struct compute_vm_task *worker;
-    const char *drives; /* a list; their volumes are empty qcow2 images */
+    const char *drives;                        /* a list; their volumes are empty qcow2 images */
+    const struct compute_vm_overlay *overlays; /* further drives */
+    size_t overlay_count;
     const char *source; /* for the log: "the backup" */
     uint64_t limit_bytes_s;
     /* Waits briefly. Errors: the server has ended; ATL_E_CANCELLED. */
@@ -188,10 +199,29 @@ ATL_MUST_CHECK enum atl_code compute_vm_run_live_import(struct compute_vm_task *
                                                         const struct compute_vm_live_import *import,
                                                         struct atl_error *err);
 
+/* --- vm_overlay.c --- */
+
+/* Creates the image. compute_vm_free_scratch() removes it. */
+ATL_MUST_CHECK enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker,
+                                                       struct compute_vm_overlay *overlay,
+                                                       struct atl_error *err);
+/* Fills the volumes of the overlays, and switches the running guest to them. */
+ATL_MUST_CHECK enum atl_code compute_vm_leave_overlays(const struct compute_vm_live *live,
+                                                       const Atoll__Backup__V1__BackupPlace *place,
+                                                       struct atl_error *err);
+
 /* --- vm_restore_live.c --- */
 
-/* Starts the guest on the backup, and copies the listed drives. The mover's job has all disks. */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char *drives,
+/* The drives that get their data while the guest runs; see compute_vm_live. */
+struct compute_vm_live_drives {
+    const char *names;
+    struct compute_vm_overlay *overlays;
+    size_t overlay_count;
+};
+
+/* Starts the guest on the backup, and copies the drives. The mover's job has all disks. */
+ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
+                                                     const struct compute_vm_live_drives *drives,
                                                      struct atl_error *err);
 
 /* The part of the method Create that restores a backup. */

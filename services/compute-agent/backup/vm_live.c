@@ -109,7 +109,12 @@ static enum atl_code flush_disks(struct compute_vm_task *worker, struct atl_erro
 enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct atl_error *err)
 {
     struct compute_vm_task *worker = live->worker;
-    const struct compute_backing backing = {compute_vm_socket_path(worker, "nbd-out.sock"), live->drives};
+    struct compute_volume *images =
+        atl_arena_array(&worker->arena, struct compute_volume, live->overlay_count + 1);
+    for (size_t i = 0; i < live->overlay_count; i++)
+        images[i] = live->overlays[i].image;
+    const struct compute_backing backing = {compute_vm_socket_path(worker, "nbd-out.sock"), live->drives,
+                                            images, live->overlay_count};
     worker->backing = &backing;
     const enum atl_code code = compute_vm_start_guest(worker, err);
     worker->backing = NULL;

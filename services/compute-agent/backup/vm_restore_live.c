@@ -13,12 +13,14 @@ static enum atl_code step_server(void *user, struct atl_error *err)
     return code;
 }
 
-enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char *drives,
-                                      struct atl_error *err)
+enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
+                                      const struct compute_vm_live_drives *drives, struct atl_error *err)
 {
     struct compute_vm_task *worker = mover->worker;
     const struct compute_vm_live live = {.worker = worker,
-                                         .drives = drives,
+                                         .drives = drives->names,
+                                         .overlays = drives->overlays,
+                                         .overlay_count = drives->overlay_count,
                                          .source = "the backup",
                                          .limit_bytes_s = mover->job->limit_kib_s * 1024,
                                          .step = step_server,
@@ -37,6 +39,8 @@ enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char
         code = compute_vm_mover_close_images(mover, err);
     if (code == ATL_OK)
         code = compute_vm_live_start(&live, err);
+    if (code == ATL_OK)
+        code = compute_vm_leave_overlays(&live, mover->job->place, err);
     if (code == ATL_OK)
         code = compute_vm_live_fill(&live, err);
     (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));

@@ -13,7 +13,8 @@ void compute_vm_note_scratch(struct compute_vm_task *worker, const char *name)
     if (name == NULL)
         return;
     const char *text =
-        atl_arena_format(&worker->arena, "%s%s\n", compute_vm_read_note(worker, "scratch"), name);
+        atl_arena_format(&worker->arena, "%s\n%s", name,
+                         compute_vm_read_note(worker, "scratch")); /* a file goes before its volume */
     (void)!compute_vm_write_note(worker, "scratch", text, NULL); /* storage-agent also removes the volumes */
 }
 

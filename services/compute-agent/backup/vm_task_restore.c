@@ -57,40 +57,73 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
 
 /* --- volumes --- */
 
-/* *live_drives: NULL, or the list of the drives that QEMU fills. These need the format qcow2. */
-static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qemu__V1__RestoredDisk *restored,
-                                const char **live_drives, struct atl_error *err)
+/* format NULL: the storage's default. */
+static enum atl_code create_volume(struct compute_vm_task *worker,
+                                   const Atoll__Qemu__V1__RestoredDisk *restored, char *format,
+                                   bool may_be_dirty, const Atoll__Storage__V1__VolumeInfo **ret_info,
+                                   struct atl_error *err)
 {
-    struct compute_vm_task *worker = mover->worker;
     struct compute_disk *disk = compute_disk_find(worker->spec->config, restored->drive, &worker->arena);
     Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
-    const Atoll__Storage__V1__VolumeInfo *info = NULL;
     const char *volid = NULL;
     char size[24];
     atl_assert(disk != NULL);
-    if (*live_drives != NULL && disk->drive != NULL && !disk->drive->ro && !disk->drive->snapshot)
-        request.format = compute_vm_offered_format(worker, restored->storage, "qcow2");
-    bool is_live = request.format != NULL;
-    if (!is_live)
-        request.format = compute_vm_offered_format(worker, restored->storage, restored->format);
+    request.format = format;
     request.storage = restored->storage;
     request.vmid = worker->spec->vmid;
     request.size_bytes = restored->size_bytes;
     pb_storage_alloc_request_set_purpose(&request, "images");
+    pb_storage_alloc_request_set_may_be_dirty(&request, may_be_dirty);
     enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
     if (code == ATL_OK)
-        code = compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err);
+        code = compute_guest_prepare_volume(&worker->guest, volid, NULL, ret_info, err);
     if (code != ATL_OK)
         return code;
     atl_task_log(worker->task, "%s: restoring to '%s'", disk->name, volid);
     compute_disk_set_volume(disk, volid, &worker->arena);
-    compute_size_format(info->size_bytes, size, sizeof size);
+    compute_size_format((*ret_info)->size_bytes, size, sizeof size);
     if (disk->drive != NULL)
         disk->drive->size = atl_arena_strdup(&worker->arena, size);
+    return ATL_OK;
+}
+
+static enum atl_code add_overlay(struct compute_vm_task *worker,
+                                 const Atoll__Qemu__V1__RestoredDisk *restored,
+                                 struct compute_vm_overlay *overlay, struct atl_error *err)
+{
+    (void)atl_copy(overlay->image.name, sizeof overlay->image.name,
+                   restored->drive); /* a drive's name fits */
+    overlay->backup_bytes = restored->size_bytes;
+    enum atl_code code =
+        compute_scratch_find_storage(&worker->guest, restored->storage, &overlay->scratch_storage, err);
+    if (code == ATL_OK)
+        code = create_volume(worker, restored, NULL, overlay->scratch_storage == NULL, &overlay->info, err);
+    return code == ATL_OK ? compute_vm_create_overlay(worker, overlay, err) : code;
+}
+
+/* live: NULL, or the drives that get their data after the start. */
+static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qemu__V1__RestoredDisk *restored,
+                                struct compute_vm_live_drives *live, struct atl_error *err)
+{
+    struct compute_vm_task *worker = mover->worker;
+    const struct compute_disk *disk =
+        compute_disk_find(worker->spec->config, restored->drive, &worker->arena);
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    atl_assert(disk != NULL);
     Atoll__Backup__V1__ImageDisk *image = compute_vm_mover_add_disk(mover, disk->name, restored->size_bytes);
-    if (!is_live)
+    const bool can_wait = live != NULL && disk->drive != NULL && !disk->drive->ro && !disk->drive->snapshot;
+    char *format = can_wait ? compute_vm_offered_format(worker, restored->storage, "qcow2") : NULL;
+    const bool is_pulled = format != NULL;
+    if (can_wait && !is_pulled && !disk->drive->scsiblock) /* SCSI commands would bypass an overlay */
+        return add_overlay(worker, restored, &live->overlays[live->overlay_count++], err);
+    if (!is_pulled)
+        format = compute_vm_offered_format(worker, restored->storage, restored->format);
+    const enum atl_code code = create_volume(worker, restored, format, false, &info, err);
+    if (code != ATL_OK)
+        return code;
+    if (!is_pulled)
         return compute_vm_mover_open_image(mover, image, info->path, info->format, err);
-    *live_drives = compute_list_add(*live_drives, disk->name, &worker->arena);
+    live->names = compute_list_add(live->names, disk->name, &worker->arena);
     return compute_vm_remove_preallocation(worker, info, err);
 }
 
@@ -238,8 +271,8 @@ static bool can_run_live(struct compute_vm_task *worker, const Atoll__Backup__V1
     return false;
 }
 
-static enum atl_code restore_running(struct compute_vm_mover *mover, const char *drives,
-                                     struct atl_error *err)
+static enum atl_code restore_running(struct compute_vm_mover *mover,
+                                     const struct compute_vm_live_drives *drives, struct atl_error *err)
 {
     struct compute_vm_task *worker = mover->worker;
     ATL_BUF_AT_EXIT struct atl_buf previous = {0};
@@ -275,15 +308,18 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
     atl_task_log(worker->task, "restoring '%s'", place->volid);
     for (size_t i = 0; i < restore->n_remark; i++)
         atl_task_log(worker->task, "%s", restore->remark[i]);
-    const char *live_drives = can_run_live(worker, place) ? "" : NULL;
+    const bool is_live = can_run_live(worker, place);
+    struct compute_vm_live_drives live = {
+        .names = "",
+        .overlays = atl_arena_array(&worker->arena, struct compute_vm_overlay, restore->n_disk + 1)};
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
     for (size_t i = 0; code == ATL_OK && i < restore->n_disk; i++)
-        code = add_volume(&mover, restore->disk[i], &live_drives, err);
+        code = add_volume(&mover, restore->disk[i], is_live ? &live : NULL, err);
     if (code == ATL_OK)
         code = compute_vm_create_volumes(worker, worker->spec->config, &created, err);
-    if (code == ATL_OK && live_drives != NULL && live_drives[0] != '\0')
-        code = restore_running(&mover, live_drives, err);
+    if (code == ATL_OK && (live.names[0] != '\0' || live.overlay_count > 0))
+        code = restore_running(&mover, &live, err);
     else if (code == ATL_OK)
         code = restore_stopped(&mover, err);
     if (code == ATL_OK)
@@ -303,10 +339,12 @@ static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err
         if (code == ATL_OK)
             code = compute_file_read(previous, strlen(previous), &worker->arena, &worker->file, err);
     }
-    if (code == ATL_OK)
-        delete_old_snapshots(worker);
+    if (code != ATL_OK)
+        return code;
+    compute_vm_free_scratch(worker);
+    delete_old_snapshots(worker);
     /* Only a restored file has `meta`. The agent removes a file with this lock if the task cannot. */
-    if (code == ATL_OK && is_new_guest(worker) && worker->file.main->state->meta == NULL) {
+    if (is_new_guest(worker) && worker->file.main->state->meta == NULL) {
         worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
         (void)!compute_vm_write_note(worker, "given-up", "1", NULL);
     }

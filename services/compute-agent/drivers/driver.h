@@ -28,6 +28,7 @@ struct compute_mirror {
     const char *target;                  /* as compute_disk_target() names the disk */
     const struct compute_volume *volume; /* exists, and has the size of the disk */
     uint64_t limit_bytes_s;              /* 0: no limit */
+    bool is_shallow;                     /* the volume already has the data of the disk's backing image */
 };
 
 /* Saved memory, and mirrors of the disks of a running guest. */

@@ -55,8 +55,9 @@ static enum atl_code libvirt_mirror(void *self, uint32_t vmid, const struct comp
     compute_xml_empty(&xml, "driver", "type", mirror->volume->format, NULL);
     compute_disk_source_write(mirror->volume, mirror->volume->shared, &xml);
     compute_xml_end(&xml);
-    if (virDomainBlockCopy(domain, mirror->target, xml.out.data, &limit, 1, VIR_DOMAIN_BLOCK_COPY_REUSE_EXT) <
-        0)
+    const unsigned int flags =
+        VIR_DOMAIN_BLOCK_COPY_REUSE_EXT | (mirror->is_shallow ? VIR_DOMAIN_BLOCK_COPY_SHALLOW : 0);
+    if (virDomainBlockCopy(domain, mirror->target, xml.out.data, &limit, 1, flags) < 0)
         return compute_libvirt_fail(err, "cannot start the mirror");
     return ATL_OK;
 }

@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -54,8 +55,9 @@ static bool append(struct compute_replica_image *image, const void *bytes, uint6
 static bool has_room(const struct compute_replica_image *image)
 {
     struct statvfs space;
-    if (image->end % CHECK_CLUSTERS != 0 || fstatvfs(image->fd, &space) != 0 ||
-        (uint64_t)space.f_bavail * space.f_frsize >= SPARE_BYTES)
+    struct stat about;
+    if (image->end % CHECK_CLUSTERS != 0 || fstat(image->fd, &about) != 0 || !S_ISREG(about.st_mode) ||
+        fstatvfs(image->fd, &space) != 0 || (uint64_t)space.f_bavail * space.f_frsize >= SPARE_BYTES)
         return true;
     errno = ENOSPC;
     return false;
@@ -132,5 +134,12 @@ bool compute_replica_image_finish(struct compute_replica_image *image)
                 .counts_clusters = htobe32((uint32_t)table_clusters),
                 .count_order = htobe32(4),
                 .header_bytes = htobe32(sizeof header)};
-    return write_at(image, &header, sizeof header, 0);
+    return write_at(image, zeros, CLUSTER, 0) && write_at(image, &header, sizeof header, 0);
+}
+
+bool compute_replica_image_write_empty(int fd, uint64_t size_bytes)
+{
+    ATL_CLEANUP(compute_replica_image_done) struct compute_replica_image image;
+    compute_replica_image_init(&image, fd, size_bytes);
+    return compute_replica_image_finish(&image);
 }

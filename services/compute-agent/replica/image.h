@@ -10,7 +10,7 @@
 enum { COMPUTE_REPLICA_CLUSTER_BYTES = 1 << 16 };
 
 struct compute_replica_image {
-    int fd; /* borrowed; an empty file */
+    int fd; /* borrowed; an empty file, or a device */
     uint64_t size_bytes;
     struct atl_arena arena;
     uint64_t **tables; /* the L2 tables, big-endian; NULL: a table without entries */
@@ -24,5 +24,8 @@ void compute_replica_image_done(struct compute_replica_image *image);
 ATL_MUST_CHECK bool compute_replica_image_put(struct compute_replica_image *image, uint64_t offset,
                                               const uint8_t *bytes);
 ATL_MUST_CHECK bool compute_replica_image_finish(struct compute_replica_image *image);
+
+/* Writes an image without data. Unlike qemu-img, it does not truncate a file that stands for a device. */
+ATL_MUST_CHECK bool compute_replica_image_write_empty(int fd, uint64_t size_bytes);
 
 #endif

@@ -39,6 +39,9 @@ struct compute_host_device {
 struct compute_backing {
     const char *socket;
     const char *drives; /* "scsi0,virtio1"; their exports are named "drive-scsi0" */
+    /* Further such drives. Each runs on this image instead of its volume. */
+    const struct compute_volume *overlays;
+    size_t overlay_count;
 };
 
 /* Properties of the host that runs the guest. All pointers are borrowed. */

@@ -307,10 +307,19 @@ static void disk_source(const Atoll__Qemu__V1__Drive *drive, const struct comput
         volume, volume->shared && !compute_drive_is_cdrom(drive) && !compute_drive_is_content(drive), xml);
 }
 
+static const struct compute_volume *find_overlay(const struct compute_guest *guest, const char *name)
+{
+    const struct compute_backing *backing = guest->machine->backing;
+    for (size_t i = 0; backing != NULL && i < backing->overlay_count; i++)
+        if (strcmp(backing->overlays[i].name, name) == 0)
+            return &backing->overlays[i];
+    return NULL;
+}
+
 static void disk_backing(const struct compute_guest *guest, const char *name, struct compute_xml *xml)
 {
     const struct compute_backing *backing = guest->machine->backing;
-    if (backing == NULL || !compute_list_has(backing->drives, name))
+    if (backing == NULL || (!compute_list_has(backing->drives, name) && find_overlay(guest, name) == NULL))
         return;
     compute_xml_begin(xml, "backingStore");
     compute_xml_attr(xml, "type", "network");
@@ -345,6 +354,13 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
     const struct compute_volume *volume = find_volume(guest, item->name);
     if (volume == NULL)
         volume = &nothing;
+    const struct compute_volume *overlay = find_overlay(guest, item->name);
+    struct compute_volume tuned = *volume; /* the driver's settings outlast an overlay */
+    if (overlay != NULL) {
+        tuned.format = overlay->format;
+        tuned.no_direct = tuned.no_direct || overlay->no_direct;
+        volume = overlay;
+    }
     const Atoll__Qemu__V1__Drive *drive = item->drive;
     bool cdrom = compute_drive_is_cdrom(drive);
     char target[8];
@@ -357,7 +373,7 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
     compute_xml_attr(xml, "device", cdrom ? "cdrom" : device);
     if (!cdrom && drive->has_snapshot && drive->snapshot)
         compute_xml_attr(xml, "snapshot", "no");
-    disk_driver(guest, item, volume, xml);
+    disk_driver(guest, item, &tuned, xml);
     disk_source(drive, volume, xml);
     disk_backing(guest, item->name, xml);
     compute_xml_begin(xml, "target");
