@@ -16,6 +16,7 @@ atl_script_test(testbed life_strict life/test_whole_life.py 1800 --storage=stric
 atl_script_test(testbed life_mixed life/test_whole_life.py 1800 --storage=mixed)
 atl_script_test(testbed life_chain life/test_chain.py 1800)
 atl_script_test(testbed life_streams life/test_streams.py 1800)
+atl_script_test(testbed life_device_replicas life/test_device_replicas.py 1800)
 atl_script_test(testbed life_btrfs life/test_whole_life.py 1800 --storage=btrfs)
 atl_script_test(testbed life_rbd life/test_whole_life.py 1800 --storage=rbd)
 atl_script_test(testbed life_glusterfs life/test_whole_life.py 1800 --storage=glusterfs --kind=vm --seed=1)

@@ -48,6 +48,8 @@ bool atl_block_read(struct atl_block_reader *reader, uint64_t number, struct atl
     const off_t at = (off_t)(number * reader->block_bytes);
     if (reader->data_at <= at)
         reader->data_at = lseek(reader->fd, at, SEEK_DATA);
+    if (reader->data_at < 0 && errno == EINVAL) /* a device shows no holes */
+        reader->data_at = at;
     if (reader->data_at < 0 && errno != ENXIO)
         return false;
     if (reader->data_at < 0) /* a hole up to the end */

@@ -133,6 +133,7 @@ LONG = {
     "testbed.copy_volume": LongTest(30, (STORAGE + "content/task_copy.c", STORAGE + "transfer/")),
     "testbed.crash_points": LongTest(70, (CONFIG + "cluster/",)),
     "testbed.failover": LongTest(200, (*HA, OPERATION, COMPUTE + "disks/", COMPUTE + "replica/")),
+    "testbed.life_device_replicas": LongTest(200, (COMPUTE + "replica/", STORAGE + "drivers/device_replica.c")),
     "testbed.life_mixed": LongTest(200, (STORAGE,)),
     "testbed.life_chain": LongTest(300, (STORAGE + "drivers/", "services/compute-agent/disks/")),
     "testbed.life_btrfs": LongTest(200, (STORAGE, "services/storage-worker/")),

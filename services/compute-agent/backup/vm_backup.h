@@ -7,6 +7,7 @@
 #include "core/vm/backup.h"
 #include "disks/operation.h"
 #include "io/process.h"
+#include "vm/sockets.h"
 #include "vm/vm.h"
 
 struct json_object;
@@ -86,9 +87,6 @@ ATL_MUST_CHECK enum atl_code compute_vm_mover_close_images(struct compute_vm_mov
 
 /* A socket in the guest's run folder. AppArmor lets QEMU use "nbd.sock" and "nbd-out.sock". */
 const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *name);
-/* These return a descriptor, or -1 with errno. Only root can connect to a new socket. */
-int compute_vm_socket_listen(const char *path);
-int compute_vm_socket_connect(const char *path);
 
 /* --- the disks of one backup --- */
 

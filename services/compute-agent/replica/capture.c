@@ -6,6 +6,7 @@
  */
 #include <pwd.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/vm/backup.h"
@@ -30,7 +31,8 @@ static const atl_ns end_within = 60 * ATL_SECOND;
 
 struct capture {
     struct compute_vm_task *worker;
-    struct compute_replica_sync *sync; /* NULL for a clean-up */
+    struct compute_replica_sync *sync;      /* NULL for a clean-up */
+    struct compute_replica_server *servers; /* one for each disk, or NULL */
     int lock;
     enum compute_replica_phase phase;
     bool running;
@@ -39,6 +41,8 @@ struct capture {
 
 static void capture_done(struct capture *capture)
 {
+    for (size_t i = 0; capture->servers != NULL && i < capture->sync->disk_count; i++)
+        atl_process_free(capture->servers[i].process);
     compute_qmp_close_daemon(capture->worker);
     atl_close_ptr(&capture->lock);
 }
@@ -210,13 +214,38 @@ static enum atl_code open_image(struct capture *capture, const char *node, const
 {
     /* A staged image need not survive a crash. */
     bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
+    struct stat about;
+    const bool is_block = stat(path, &about) == 0 && S_ISBLK(about.st_mode); /* its source shows no holes */
     struct json_object *image = COMPUTE_JSON(
         {"driver", .text = format}, {"node-name", .text = node},
+        {"detect-zeroes", .text = is_staged && is_block ? "on" : NULL},
         {"cache", .json = COMPUTE_JSON({"no-flush", .json = json_object_new_boolean(is_staged)})},
-        {"file", .json = COMPUTE_JSON({"driver", .text = "file"}, {"filename", .text = path})});
+        {"file", .json = COMPUTE_JSON({"driver", .text = is_block ? "host_device" : "file"},
+                                      {"filename", .text = path})});
     if (strcmp(format, "qcow2") == 0 && !has_base)
         (void)json_object_object_add(image, "backing", NULL);
     return compute_qmp_run(capture->worker, "blockdev-add", image, err);
+}
+
+/* A job needs a target of the disk's size. */
+static enum atl_code connect_image(struct capture *capture, const char *node, size_t index,
+                                   struct atl_error *err)
+{
+    struct compute_vm_task *worker = capture->worker;
+    const struct compute_replica_disk *disk = &capture->sync->disks[index];
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    enum atl_code code =
+        compute_replica_start_server(worker, disk->image, &capture->servers[index], &fd, err);
+    if (code == ATL_OK)
+        code = compute_qmp_pass_fd(worker, "getfd", COMPUTE_JSON({"fdname", .text = node}), fd, err);
+    if (code != ATL_OK)
+        return code;
+    struct json_object *server = COMPUTE_JSON({"type", .text = "fd"}, {"str", .text = node});
+    struct json_object *image =
+        COMPUTE_JSON({"driver", .text = "raw"}, {"node-name", .text = node},
+                     {"size", .json = json_object_new_uint64(disk->node_bytes)},
+                     {"file", .json = COMPUTE_JSON({"driver", .text = "nbd"}, {"server", .json = server})});
+    return compute_qmp_run(worker, "blockdev-add", image, err);
 }
 
 static bool is_reliable(struct json_object *bitmap)
@@ -308,6 +337,7 @@ static enum atl_code find_node(struct capture *capture, struct compute_replica_d
     if (node == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "%s: QEMU has not opened '%s'", disk->name, disk->volid);
     disk->node = atl_arena_strdup(&capture->worker->arena, compute_json_text(node, "node-name"));
+    disk->node_bytes = compute_json_number(compute_json_member(node, "image"), "virtual-size");
     return read_bitmaps(capture, disk, json_object_object_get(node, "dirty-bitmaps"), err);
 }
 
@@ -316,7 +346,7 @@ static enum atl_code open_disk(struct capture *capture, size_t index, struct atl
     struct compute_replica_disk *disk = &capture->sync->disks[index];
     if (disk->has_streams)
         return ATL_OK;
-    if (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY)
+    if (!disk->is_device && (!capture->running || disk->writer == COMPUTE_REPLICA_NOBODY))
         disk->stamp = compute_replica_stamp(capture->sync->guest, disk->path);
     if (capture->running || disk->writer != COMPUTE_REPLICA_QEMU)
         return ATL_OK;
@@ -366,8 +396,9 @@ static enum atl_code compare_disk(struct capture *capture, struct compute_replic
     enum atl_code code = compute_replica_stage(capture->sync, disk, err);
     if (code != ATL_OK || disk->method != COMPUTE_REPLICA_COMPARE)
         return code;
-    code = compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
-                           COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = COMPARING}), err);
+    if (has_job(disk))
+        code = compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
+                               COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = COMPARING}), err);
     if (code == ATL_OK)
         code = compute_replica_open_volume(disk, true, &fd, err);
     if (code == ATL_OK)
@@ -403,11 +434,13 @@ static enum atl_code stage_disk(struct capture *capture, size_t index, struct at
                              : compute_replica_stage(capture->sync, disk, err);
     if (code != ATL_OK || !has_job(disk))
         return code;
+    const char *node = atl_arena_format(&worker->arena, IMAGE_PREFIX "%zu", index);
+    if (capture->running && disk->is_device)
+        return connect_image(capture, node, index, err);
     const struct passwd *user = capture->running ? getpwnam(worker->spec->qemu_user) : NULL;
     if (user != NULL)
         (void)!lchown(disk->image, user->pw_uid, (gid_t)-1); /* QEMU reports it if it has no access */
-    return open_image(capture, atl_arena_format(&worker->arena, IMAGE_PREFIX "%zu", index), "qcow2",
-                      disk->image, false, err);
+    return open_image(capture, node, "qcow2", disk->image, false, err);
 }
 
 static void add_actions(const struct capture *capture, size_t index, struct json_object *actions)
@@ -469,7 +502,7 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
                                     disk->path,
                                     disk->image,
                                     NULL};
-        if (disk->writer == writer && disk->image != NULL)
+        if (disk->writer == writer && disk->image != NULL && disk->method != COMPUTE_REPLICA_COMPARE)
             code = atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
     }
     return code;
@@ -530,10 +563,13 @@ enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct 
     enum atl_code code = open_disks(&capture, err);
     if (code != ATL_OK)
         return code;
+    capture.servers = atl_arena_array(&sync->vm->arena, struct compute_replica_server, sync->disk_count);
     code = copy_disks(&capture, err);
     enum atl_code ended = end_jobs(&capture, code == ATL_OK, code == ATL_OK ? err : NULL);
     if (code == ATL_OK)
         code = ended;
+    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+        code = compute_replica_wait_server(sync->vm, &capture.servers[i], err);
     sync->postponed = code == ATL_E_ABSENT && capture.running; /* the guest has stopped meanwhile */
     return code;
 }

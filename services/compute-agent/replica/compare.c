@@ -81,7 +81,8 @@ enum atl_code compute_replica_comparison_begin(struct compute_replica_comparison
                                                struct atl_error *err)
 {
     const struct compute_replica_disk *disk = comparison->disk;
-    int fd = open(disk->image, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int fd =
+        open(disk->image, O_WRONLY | O_NONBLOCK | O_CLOEXEC | (disk->is_device ? 0 : O_TRUNC | O_NOFOLLOW));
     if (fd < 0)
         return fail_write(comparison, err);
     compute_replica_image_init(&comparison->image, fd, compute_replica_staged_size(disk));
@@ -130,7 +131,7 @@ enum atl_code compute_replica_comparison_finish(struct compute_replica_compariso
 enum atl_code compute_replica_open_volume(const struct compute_replica_disk *disk, bool direct, int *ret_fd,
                                           struct atl_error *err)
 {
-    const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+    const int flags = O_RDONLY | O_NONBLOCK | O_CLOEXEC | (disk->is_device ? 0 : O_NOFOLLOW);
     int fd = direct ? open(disk->path, flags | O_DIRECT) : -1; /* not every file system has it */
     if (fd < 0)
         fd = open(disk->path, flags);

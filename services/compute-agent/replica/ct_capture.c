@@ -3,7 +3,8 @@
  *
  * The first pass compares the images while the container runs, and holds no lock. The second pass has the
  * container's lock, freezes its file systems, and stages the blocks that have changed since the first.
- * A storage with streams only takes a snapshot, in the second pass.
+ * A storage with streams only takes a snapshot, in the second pass. So does a device with snapshots, and the
+ * only comparison then reads that snapshot.
  */
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -11,14 +12,18 @@
 #include <sys/ioctl.h>
 
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "replica/replica.h"
+
+#define SNAPSHOT "atoll_replication_in_progress"
 
 struct volume {
     struct compute_replica_disk *disk;
     struct compute_replica_comparison comparison;
     int fd;
-    int clone_fd; /* a reflink of the frozen image, or -1 */
+    int clone_fd; /* a reflink or the snapshot of the frozen volume, or -1 */
+    bool has_snapshot;
 };
 
 struct capture {
@@ -28,12 +33,22 @@ struct capture {
     int lock; /* the capture lock, while the file systems may be frozen */
 };
 
+static void drop_snapshot(struct compute_guest_task *guest, const char *volid)
+{
+    struct atl_error error = {0};
+    if (compute_guest_snapshot_volume(guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, volid, SNAPSHOT, &error) !=
+        ATL_OK)
+        atl_task_log(guest->task, "the next run removes the snapshot of '%s': %s", volid, error.text);
+}
+
 static void capture_done(struct capture *capture)
 {
     for (size_t i = 0; i < capture->count; i++) {
         compute_replica_comparison_done(&capture->volumes[i].comparison);
         atl_close_ptr(&capture->volumes[i].fd);
         atl_close_ptr(&capture->volumes[i].clone_fd);
+        if (capture->volumes[i].has_snapshot)
+            drop_snapshot(capture->sync->guest, capture->volumes[i].disk->volid);
     }
     atl_close_ptr(&capture->lock);
 }
@@ -61,6 +76,8 @@ enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_err
 
 static char *read_stamp(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
 {
+    if (disk->is_device)
+        return disk->stamp;
     return compute_ct_task_is_running(sync->ct, sync->ct->vmid)
                ? NULL
                : compute_replica_stamp(sync->guest, disk->path);
@@ -81,12 +98,20 @@ static enum atl_code draft_volume(struct compute_replica_sync *sync, struct volu
                                   struct atl_error *err)
 {
     compute_replica_comparison_init(&volume->comparison, sync, volume->disk);
-    enum atl_code code = compute_replica_open_volume(volume->disk, false, &volume->fd, err);
+    const struct compute_replica_disk *disk = volume->disk;
+    /* Without a stamp, the second pass reads all again. */
+    const bool is_needless = disk->is_device && disk->stamp == NULL &&
+                             (disk->has_snapshots || !compute_ct_task_is_running(sync->ct, sync->ct->vmid));
+    /* A mounted file system bypasses the page cache of its device. */
+    enum atl_code code =
+        disk->has_snapshots ? ATL_OK : compute_replica_open_volume(disk, disk->is_device, &volume->fd, err);
     if (code == ATL_OK)
         code = compute_replica_stage(sync, volume->disk, err);
     if (code == ATL_OK)
         code = compute_replica_comparison_begin(&volume->comparison, err);
-    return code == ATL_OK ? compute_replica_comparison_pass(&volume->comparison, volume->fd, err) : code;
+    return code == ATL_OK && !is_needless
+               ? compute_replica_comparison_pass(&volume->comparison, volume->fd, err)
+               : code;
 }
 
 static enum atl_code draft_volumes(struct capture *capture, struct atl_error *err)
@@ -140,6 +165,28 @@ static bool clone_volume(struct compute_replica_sync *sync, struct volume *volum
     return volume->clone_fd >= 0;
 }
 
+static enum atl_code take_snapshot(struct compute_replica_sync *sync, struct volume *volume,
+                                   struct atl_error *err)
+{
+    volume->has_snapshot = true;
+    return compute_guest_snapshot_volume(sync->guest, COMPUTE_VOLUME_SNAPSHOT, volume->disk->volid, SNAPSHOT,
+                                         err);
+}
+
+static enum atl_code open_snapshot(struct compute_replica_sync *sync, struct volume *volume,
+                                   struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    struct compute_replica_disk snapshot = *volume->disk;
+    compute_crash_at_step(sync->guest->task, "replica-snapshot-taken");
+    const enum atl_code code =
+        compute_guest_prepare_volume(sync->guest, snapshot.volid, SNAPSHOT, &info, err);
+    if (code != ATL_OK)
+        return code;
+    snapshot.path = info->path;
+    return compute_replica_open_volume(&snapshot, true, &volume->clone_fd, err);
+}
+
 /* Nothing writes the images now. */
 static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
 {
@@ -154,7 +201,9 @@ static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
         volume->disk->stamp = stamp;
         if (volume->disk->method == COMPUTE_REPLICA_UNCHANGED)
             code = postpone(sync, err);
-        else if (clone_volume(sync, volume))
+        else if (volume->disk->has_snapshots)
+            code = take_snapshot(sync, volume, err);
+        else if (!volume->disk->is_device && clone_volume(sync, volume))
             atl_task_log(sync->guest->task, "%s: the second pass reads a reflink", volume->disk->name);
         else
             code = compute_replica_comparison_pass(&volume->comparison, volume->fd, err);
@@ -219,7 +268,9 @@ enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync, stru
     unlock_container(sync);
     for (size_t i = 0; code == ATL_OK && i < capture.count; i++) {
         struct volume *volume = &capture.volumes[i];
-        if (volume->clone_fd >= 0)
+        if (volume->has_snapshot)
+            code = open_snapshot(sync, volume, err);
+        if (code == ATL_OK && volume->clone_fd >= 0)
             code = compute_replica_comparison_pass(&volume->comparison, volume->clone_fd, err);
         if (code == ATL_OK && volume->disk->method != COMPUTE_REPLICA_UNCHANGED)
             code = compute_replica_comparison_finish(&volume->comparison, err);
@@ -232,7 +283,9 @@ enum atl_code compute_replica_clean_ct_capture(struct compute_replica_sync *sync
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
     enum atl_code code = compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &lock, err);
-    if (code != ATL_OK || compute_replica_read_phase(lock) == COMPUTE_REPLICA_IDLE)
-        return code;
-    return release_writes(sync, lock, err);
+    if (code == ATL_OK && compute_replica_read_phase(lock) != COMPUTE_REPLICA_IDLE)
+        code = release_writes(sync, lock, err);
+    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+        drop_snapshot(sync->guest, sync->disks[i].volid);
+    return code;
 }

@@ -144,8 +144,33 @@ ATL_MUST_CHECK enum atl_code compute_replica_snapshot_disks(struct compute_repli
                                                             struct atl_error *err);
 /* volumes.c: removes those snapshots, except the generations that the record names now. */
 void compute_replica_prune_snapshots(struct compute_replica_sync *sync);
-/* True if a disk has streams, and its snapshot must show the same instant as other disks. */
+/* True if the run takes the snapshot of a disk, and that must show the same instant as other disks. */
 bool compute_replica_needs_pause(const struct compute_replica_sync *sync);
+
+/* --- device.c: the staged image of a device --- */
+
+struct compute_replica_server {
+    struct atl_process *process; /* NULL after its end; the caller frees it */
+    bool has_failed;
+};
+
+/* Creates an empty image on disk->scratch, and sets disk->image and disk->held_fd. */
+ATL_MUST_CHECK enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
+                                                          struct compute_replica_disk *disk,
+                                                          struct atl_error *err);
+/* Flushes and checks the complete image, and returns its length. */
+ATL_MUST_CHECK enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk,
+                                                           uint64_t *ret_bytes, struct atl_error *err);
+/* Serves the image over NBD until the returned socket and its copies are closed. */
+ATL_MUST_CHECK enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const char *image,
+                                                          struct compute_replica_server *server, int *ret_fd,
+                                                          struct atl_error *err);
+/* Also accepts a zeroed struct. */
+ATL_MUST_CHECK enum atl_code compute_replica_wait_server(struct compute_vm_task *worker,
+                                                         struct compute_replica_server *server,
+                                                         struct atl_error *err);
+
+/* --- the capture --- */
 
 /* capture.c: stages all disks as of one instant. Releases the guest's tree lock once the copy has begun. */
 ATL_MUST_CHECK enum atl_code compute_replica_capture(struct compute_replica_sync *sync,

@@ -61,12 +61,29 @@ static uint64_t used_bytes_of(struct compute_guest_task *guest, const Atoll__Sto
     return used < info->size_bytes ? used : info->size_bytes;
 }
 
-/* A storage with streams does not tell when a volume was written, but a base volume never is. */
+/* A storage with devices or streams does not tell when a volume was written, but a base volume never is. */
 static char *stamp_of(const struct compute_guest_task *guest, const Atoll__Storage__V1__VolumeInfo *info)
 {
-    if (info->stream == NULL)
+    if (info->stream == NULL && !info->grows_outside)
         return compute_replica_stamp(guest, info->path);
     return info->is_base ? atl_arena_format(guest->arena, "%s:%" PRId64, guest->node, info->ctime) : NULL;
+}
+
+static enum atl_code prepare_device(struct compute_guest_task *guest, struct compute_replica_disk *disk,
+                                    struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (strcmp(disk->format, "raw") != 0)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "%s: '%s' is a qcow2 chain, which cannot be replicated; move it to the format raw, "
+                        "or set replicate=0",
+                        disk->name, disk->volid);
+    const enum atl_code code = compute_guest_prepare_volume(guest, disk->volid, NULL, &info, err);
+    if (code != ATL_OK)
+        return code;
+    disk->path = info->path;
+    disk->has_snapshots = info->snapshots != NULL && strcmp(info->snapshots, "native") == 0;
+    return ATL_OK;
 }
 
 static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_error *err)
@@ -92,18 +109,16 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         const char *obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
         if (obstacle != NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
-        if (info->grows_outside && !disk.has_streams)
-            return atl_fail(
-                err, ATL_E_INVALID, NULL,
-                "%s: '%s' is on a storage that cannot replicate; move it to dir, ZFS or btrfs, or "
-                "set replicate=0",
-                disk.name, disk.volid);
-        disk.stamp = disk.has_streams ? stamp_of(guest, info) : NULL;
+        disk.is_device = info->grows_outside && !disk.has_streams;
+        disk.stamp = disk.has_streams || disk.is_device ? stamp_of(guest, info) : NULL;
         disk.path = info->path;
         disk.format = info->format;
         disk.size_bytes = info->size_bytes;
         disk.used_bytes = used_bytes_of(guest, info);
         disk.known = atl_replica_find_disk(replica, disk.volid);
+        code = disk.is_device ? prepare_device(guest, &disk, err) : ATL_OK;
+        if (code != ATL_OK)
+            return code;
         sync->disks[sync->disk_count++] = disk;
     }
     return ATL_OK;
@@ -193,16 +208,21 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
 static void hold_volumes(struct compute_replica_sync *sync)
 {
     for (size_t i = 0; i < sync->disk_count; i++) {
-        int fd = sync->disks[i].has_streams ? 0 : open(sync->disks[i].path, O_PATH | O_CLOEXEC);
+        int fd = sync->disks[i].has_streams || sync->disks[i].is_device
+                     ? 0
+                     : open(sync->disks[i].path, O_PATH | O_CLOEXEC);
         sync->disks[i].held_fd = fd > 0 ? fd : 0;
     }
 }
 
 static void release_volumes(struct compute_replica_sync *sync)
 {
-    for (size_t i = 0; i < sync->disk_count; i++)
+    for (size_t i = 0; i < sync->disk_count; i++) {
         if (sync->disks[i].held_fd > 0)
             (void)close(sync->disks[i].held_fd);
+        if (sync->disks[i].scratch != NULL)
+            compute_replica_unstage(sync->guest, sync->disks[i].volid);
+    }
 }
 
 static bool has_generation(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
@@ -220,6 +240,10 @@ static bool is_same_volume(struct compute_replica_sync *sync, const struct compu
 {
     if (disk->has_streams)
         return disk->method == COMPUTE_REPLICA_UNCHANGED || has_generation(sync, disk);
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (disk->is_device) /* its removal ends the hold on its scratch volume */
+        return disk->scratch == NULL ||
+               compute_guest_prepare_volume(sync->guest, disk->scratch, NULL, &info, NULL) == ATL_OK;
     struct stat held;
     struct stat named;
     return disk->held_fd == 0 || (fstat(disk->held_fd, &held) == 0 && stat(disk->path, &named) == 0 &&
@@ -301,7 +325,8 @@ static enum atl_code transfer_disks(struct compute_replica_sync *sync, struct at
             compute_crash_at_step(sync->guest->task, "replica-sent");
     }
     for (size_t i = 0; i < sync->disk_count; i++)
-        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED && !sync->disks[i].has_streams)
+        if (sync->disks[i].method != COMPUTE_REPLICA_UNCHANGED && !sync->disks[i].has_streams &&
+            !sync->disks[i].is_device)
             compute_replica_unstage(sync->guest, sync->disks[i].volid);
     return code;
 }

@@ -147,11 +147,14 @@ enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct co
     const Atoll__Storage__V1__StagedReplica *reply = NULL;
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_StageReplica,
                                        .input = &request->base};
-    pb_storage_replica_request_set_needed_bytes(request, request->since != NULL ? disk->dirty_bytes
-                                                                                : disk->used_bytes);
+    pb_storage_replica_request_set_needed_bytes(request, compute_replica_needed_bytes(disk));
     enum atl_code code = call_storage(sync->guest, call, sync->guest->arena, &reply, err);
     if (code != ATL_OK)
         return code;
+    if (disk->is_device) {
+        disk->scratch = reply->image;
+        return compute_replica_create_image(sync, disk, err);
+    }
     disk->image = reply->image;
     disk->has_since = reply->has_since;
     return ATL_OK;
@@ -172,7 +175,7 @@ enum atl_code compute_replica_describe(struct compute_guest_task *guest, const c
 bool compute_replica_needs_pause(const struct compute_replica_sync *sync)
 {
     for (size_t i = 0; sync->disk_count > 1 && i < sync->disk_count; i++)
-        if (sync->disks[i].has_streams)
+        if (sync->disks[i].has_streams || (sync->ct != NULL && sync->disks[i].has_snapshots))
             return true;
     return false;
 }
@@ -243,6 +246,10 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
     /* Only a whole qcow2 image becomes the replica without a copy. */
     bool is_renamed = request.replica->since == NULL && strcmp(disk->format, "qcow2") == 0;
     pb_storage_receive_request_set_used_bytes(&request, is_renamed ? bytes : 2 * bytes);
+    if (disk->is_device) {
+        pb_storage_replica_request_set_needed_bytes(request.replica, bytes);
+        request.used_bytes = bytes + (request.replica->since == NULL ? disk->used_bytes : bytes);
+    }
     if (disk->has_streams) {
         pb_storage_receive_request_set_format(&request, disk->format);
         request.used_bytes = request.replica->since == NULL ? disk->used_bytes : 0;
@@ -260,12 +267,16 @@ enum atl_code compute_replica_send(struct compute_replica_sync *sync, const stru
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Send, .input = &request.base};
     struct stat image;
     uint64_t bytes = disk->image != NULL && stat(disk->image, &image) == 0 ? (uint64_t)image.st_size : 0;
-    enum atl_code code = start_receiving(sync, disk, bytes, &receiver, err);
+    enum atl_code code = disk->is_device ? compute_replica_measure_image(disk, &bytes, err) : ATL_OK;
+    if (code == ATL_OK)
+        code = start_receiving(sync, disk, bytes, &receiver, err);
     if (code != ATL_OK)
         return code;
     request.volid = disk->volid;
     request.offer = receiver->offer;
     request.replica = describe_data(sync, disk);
+    if (disk->is_device)
+        pb_storage_replica_request_set_needed_bytes(request.replica, bytes);
     pb_storage_send_request_set_bwlimit_kib_s(&request, sync->limit_kib_s);
     code = call_storage(guest, call, guest->arena, &sender, err);
     if (code == ATL_OK)

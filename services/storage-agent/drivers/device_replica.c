@@ -1,7 +1,11 @@
 /*
- * Replication by the storage's own streams. A generation is a snapshot; see core/history.h.
+ * Replication of devices, by the storage's own streams or by staged images.
  *
- * A difference adds snapshots to the replica itself. A whole volume arrives as next-FILE, and replaces FILE
+ * With streams, a generation is a snapshot (core/history.h), and a difference adds snapshots to the replica
+ * itself. Without them, a qcow2 image travels as in dir_replica.c: from a scratch volume into the volume
+ * wait-GENERATION-FILE.
+ *
+ * A whole volume arrives as next-FILE, and replaces FILE
  * when it is settled. The file STATE/storage-agent/replicas/STORAGE:FILE marks FILE as a replica. It holds
  * the generation of the volume's content, or UNSETTLED, and its lock orders the calls of a former and a new
  * owner.
@@ -15,12 +19,18 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/chain.h"
 #include "core/history.h"
 #include "drivers/device.h"
 #include "drivers/replica.h"
+#include "drivers/scratch.h"
+#include "transfer/run.h"
 
 #define NEXT      "next-"
+#define WAITING   "wait-"
 #define UNSETTLED "----------------" /* as long as a generation, so that one write replaces it */
+
+enum { SPARE_BYTES = 16 << 20 };
 
 struct marked {
     struct atl_arena arena;
@@ -77,10 +87,22 @@ static enum atl_code write_mark(struct marked *marked, const char *mark, struct 
     return ATL_OK;
 }
 
+static bool name_staged(const struct storage_volume *volume, struct storage_volume *ret_staged)
+{
+    ATL_FREE_AT_EXIT char *tag = atl_format("out-%s", volume->file);
+    return storage_volume_of_scratch(volume->storage, volume->vmid, false, tag, ret_staged);
+}
+
+/* A run that has staged the volume notices the change when it prepares the scratch volume again. */
 void device_forget_replica(const struct storage_definition *storage, const struct storage_volume *volume)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    if (storage_stream_of(storage, volume) == NULL || unlink(mark_path(volume, &arena)) != 0)
+    struct storage_volume staged;
+    if (storage->shared)
+        return;
+    if (name_staged(volume, &staged))
+        storage_scratch_expire(&staged);
+    if (unlink(mark_path(volume, &arena)) != 0)
         return;
     ATL_CLOSE_AT_EXIT int folder = open(marks_folder(&arena), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder >= 0)
@@ -113,9 +135,19 @@ static bool has_snapshot(const Atoll__Storage__V1__WorkerVolume *found, const ch
 static enum atl_code remove_named(const struct storage_definition *storage, const char *name,
                                   struct atl_error *err)
 {
+    struct storage_usage usage = {0};
     struct atl_error cause = {0};
-    const enum atl_code code =
-        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, &cause);
+    enum atl_code code = ATL_OK;
+    const bool wipes = storage_health_peek(storage, &usage) && usage.wipes;
+    if (wipes && strncmp(name, "base-", strlen("base-")) == 0)
+        code = storage_worker_call(
+            storage, &(struct storage_worker_call){.verb = "unprotect", .volume = name}, &cause);
+    if (wipes && code == ATL_OK)
+        code = storage_worker_call(storage, &(struct storage_worker_call){.verb = "wipe", .volume = name},
+                                   &cause);
+    if (code == ATL_OK)
+        code = storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name},
+                                   &cause);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
@@ -186,6 +218,12 @@ static enum atl_code fail_outdated(const struct storage_volume *volume, struct a
                     volume->name);
 }
 
+static enum atl_code fail_original(const struct storage_volume *volume, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' exists and is not a replica; delete it there",
+                    volume->storage, volume->name);
+}
+
 static enum atl_code streams_receive(const struct storage_replica *replica, bool replace,
                                      struct storage_slot *ret_slot, struct atl_error *err)
 {
@@ -199,9 +237,7 @@ static enum atl_code streams_receive(const struct storage_replica *replica, bool
     if (code != ATL_OK)
         return code;
     if (found != NULL && marked.mark[0] == '\0' && (!replace || replica->base != NULL))
-        return atl_fail(err, ATL_E_EXISTS, NULL,
-                        "volume '%s:%s' exists and is not a replica; delete it there", volume->storage,
-                        volume->name);
+        return fail_original(volume, err);
     if (replica->base != NULL &&
         !has_snapshot(found, storage_snapshot_of_generation(replica->base, &marked.arena)))
         return fail_outdated(volume, err);
@@ -335,6 +371,295 @@ static enum atl_code streams_demote(const struct storage_replica *replica, struc
     return code == ATL_OK ? settle_locked(replica, &marked, err) : code;
 }
 
+/* --- staged images: the source --- */
+
+static enum atl_code find_staged(const struct storage_replica *replica, struct storage_volume *ret_staged,
+                                 struct atl_error *err)
+{
+    if (name_staged(replica->volume, ret_staged))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", replica->volume->name);
+}
+
+/* needed_bytes is the most data that the image can get. The reply has the id of the scratch volume. */
+static enum atl_code staged_stage(const struct storage_replica *replica, uint64_t needed_bytes,
+                                  struct atl_arena *arena, Atoll__Storage__V1__StagedReplica *reply,
+                                  struct atl_error *err)
+{
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_volume staged;
+    enum atl_code code = find_staged(replica, &staged, err);
+    if (code == ATL_OK)
+        code = device_describe(replica->storage, replica->volume->file, arena, &found, err);
+    if (code != ATL_OK)
+        return code;
+    code = storage_driver_device.check_copy(
+        replica->storage, -1, (replica->base == NULL ? found->used_bytes : 0) + SPARE_BYTES, err);
+    if (code == ATL_OK)
+        code = storage_scratch_create(replica->storage, &staged,
+                                      needed_bytes + found->size_bytes / 1024 + SPARE_BYTES, err);
+    pb_storage_staged_replica_set_image(reply, storage_volume_to_text(&staged, arena));
+    return code;
+}
+
+static enum atl_code staged_open(const struct storage_replica *replica, int *ret_fd,
+                                 enum storage_format *ret_format, struct atl_error *err)
+{
+    struct storage_volume staged;
+    const enum atl_code code = find_staged(replica, &staged, err);
+    *ret_format = STORAGE_QCOW2;
+    return code == ATL_OK ? storage_holders_open(replica->storage, &staged, NULL, ret_fd, err) : code;
+}
+
+static enum atl_code staged_unstage(const struct storage_replica *replica, struct atl_error *err)
+{
+    struct storage_volume staged;
+    bool existed = false;
+    if (!name_staged(replica->volume, &staged))
+        return ATL_OK;
+    return storage_driver_find(replica->storage->type_name)->remove(replica->storage, &staged, &existed, err);
+}
+
+/* --- staged images: the target --- */
+
+static const char *waiting_of(struct marked *marked, const char *generation)
+{
+    return atl_arena_format(&marked->arena, WAITING "%s-%s", generation, marked->volume->file);
+}
+
+/* Returns the FILE of wait-GENERATION-FILE, or NULL. */
+static const char *file_of_waiting(const char *name)
+{
+    const size_t length = strlen(WAITING UNSETTLED "-");
+    return strncmp(name, WAITING, strlen(WAITING)) == 0 && strlen(name) > length ? name + length : NULL;
+}
+
+/* Removes the data that waits for the volume, or else the copies that are its snapshots (core/chain.h). */
+static enum atl_code remove_companions(struct marked *marked, bool are_layers, struct atl_error *err)
+{
+    const struct storage_volume *volume = marked->volume;
+    struct storage_worker_call call = {.verb = "list", .vmid = volume->vmid, .arena = &marked->arena};
+    enum atl_code code = storage_worker_call(marked->storage, &call, err);
+    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+        const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
+        const char *file = file_of_waiting(name);
+        struct storage_layer layer;
+        if (are_layers ? strcmp(name, volume->file) != 0 && storage_layer_read(volume, name, &layer)
+                       : file != NULL && strcmp(file, volume->file) == 0)
+            code = remove_named(marked->storage, name, err);
+    }
+    return code;
+}
+
+/* Describes a volume beside the replica. */
+static enum atl_code name_companion(const struct marked *marked, const char *name,
+                                    struct storage_volume *ret_volume, struct atl_error *err)
+{
+    *ret_volume = *marked->volume;
+    ret_volume->base = false;
+    if (atl_copy(ret_volume->file, sizeof ret_volume->file, name))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", marked->volume->name);
+}
+
+static enum atl_code staged_receive(const struct storage_replica *replica, bool replace,
+                                    struct storage_slot *ret_slot, struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    struct storage_plan plan = {.size_bytes = storage_size_round(replica->image_bytes)};
+    if (replica->image_bytes == 0 || replica->image_bytes > STORAGE_SIZE_MAX)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the size of the staged data is invalid");
+    enum atl_code code = lock_mark(replica, false, &marked, err);
+    if (code == ATL_OK)
+        code = look_up(&marked, replica->volume->file, &found, err);
+    if (code == ATL_OK && found != NULL && marked.mark[0] == '\0' && !replace)
+        return fail_original(replica->volume, err);
+    if (code == ATL_OK)
+        code = remove_companions(&marked, false, err);
+    if (code == ATL_OK)
+        code = name_companion(&marked, waiting_of(&marked, replica->generation), &plan.volume, err);
+    plan.volume.format = STORAGE_QCOW2;
+    return code == ATL_OK ? device_reserve(replica->storage, &plan, ret_slot, err) : code;
+}
+
+static enum atl_code open_writable(struct marked *marked, const char *name, int *ret_fd,
+                                   struct atl_error *err)
+{
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    struct storage_volume volume;
+    enum atl_code code = name_companion(marked, name, &volume, err);
+    if (code == ATL_OK)
+        code = storage_holders_add(marked->storage, &volume, &(const struct storage_hold){.is_brief = true},
+                                   &marked->arena, &reply, err);
+    if (code != ATL_OK)
+        return code;
+    *ret_fd = files_open(reply->path, O_RDWR | O_CLOEXEC);
+    return *ret_fd >= 0 ? ATL_OK
+                        : atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", reply->path, strerror(errno));
+}
+
+/* A file may stand for a device. */
+static const char *protocol_of(int fd)
+{
+    struct stat about;
+    return fstat(fd, &about) == 0 && S_ISBLK(about.st_mode) ? "host_device" : "file";
+}
+
+/* The image keeps its blocks, so this can be repeated. */
+static enum atl_code apply_difference(struct marked *marked, int image, const atomic_bool *cancel,
+                                      struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    enum atl_code code = open_writable(marked, marked->volume->file, &fd, err);
+    if (code != ATL_OK)
+        return code;
+    const char *chain = atl_arena_format(
+        &marked->arena,
+        "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/3\"},"
+        "\"backing\":{\"driver\":\"raw\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/4\"}}}",
+        protocol_of(image), protocol_of(fd));
+    const char *const argv[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
+    const int fds[] = {image, fd};
+    code = storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel},
+                       err);
+    return code == ATL_OK && fsync(fd) != 0 ? storage_folder_copy_fail(err, marked->volume->name) : code;
+}
+
+static enum atl_code create_successor(struct marked *marked, int image, const atomic_bool *cancel,
+                                      struct atl_error *err)
+{
+    struct storage_image header = {0};
+    struct storage_plan plan = {0};
+    struct storage_slot slot = {.fd = -1};
+    enum atl_code code = storage_read_image(image, STORAGE_QCOW2, &header, err);
+    plan.size_bytes = header.size_bytes;
+    if (code == ATL_OK)
+        code = name_companion(marked, next_of(marked), &plan.volume, err);
+    if (code == ATL_OK)
+        code = remove_named(marked->storage, next_of(marked), err);
+    if (code == ATL_OK)
+        code = device_reserve(marked->storage, &plan, &slot, err);
+    if (code != ATL_OK)
+        return code;
+    const char *const argv[] = {"qemu-img",
+                                "convert",
+                                "-n",
+                                "-fqcow2",
+                                "-Oraw",
+                                "/proc/self/fd/3",
+                                "/proc/self/fd/4",
+                                slot.is_zeroed ? "--target-is-zero" : NULL,
+                                NULL};
+    const int fds[] = {image, slot.fd};
+    code = storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel},
+                       err);
+    if (code == ATL_OK)
+        code = device_commit(marked->storage, &slot, err);
+    device_discard(marked->storage, &slot);
+    return code;
+}
+
+/* The snapshots of an original would not follow it to its new name. old may be NULL. */
+static enum atl_code apply_whole(struct marked *marked, int image,
+                                 const Atoll__Storage__V1__WorkerVolume *old, const atomic_bool *cancel,
+                                 struct atl_error *err)
+{
+    enum atl_code code = create_successor(marked, image, cancel, err);
+    for (size_t i = 0; code == ATL_OK && old != NULL && i < old->n_snapshots; i++)
+        code = device_drop_snapshot(marked->storage, marked->volume->file, old->snapshots[i], err);
+    if (code == ATL_OK && old != NULL)
+        code = remove_companions(marked, true, err);
+    if (code == ATL_OK)
+        code = storage_holders_evict(marked->storage, marked->volume, NULL, err);
+    return code == ATL_OK ? replace_volume(marked, err) : code;
+}
+
+static enum atl_code apply_waiting(const struct storage_replica *replica, struct marked *marked,
+                                   const Atoll__Storage__V1__WorkerVolume *old, const atomic_bool *cancel,
+                                   struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int image = -1;
+    if (replica->base != NULL && (old == NULL || strcmp(marked->mark, replica->base) != 0))
+        return fail_outdated(replica->volume, err);
+    enum atl_code code = open_writable(marked, waiting_of(marked, replica->generation), &image, err);
+    if (code == ATL_OK)
+        code = replica->base != NULL ? apply_difference(marked, image, cancel, err)
+                                     : apply_whole(marked, image, old, cancel, err);
+    return code == ATL_OK ? write_mark(marked, replica->generation, err) : code;
+}
+
+/* The waiting data goes last, so each earlier step can be repeated. promotes: an ordinary volume is fine. */
+static enum atl_code settle_staged(const struct storage_replica *replica, struct marked *marked,
+                                   bool promotes, const atomic_bool *cancel, struct atl_error *err)
+{
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    const Atoll__Storage__V1__WorkerVolume *waiting = NULL;
+    enum atl_code code = lock_mark(replica, true, marked, err);
+    if (code == ATL_OK)
+        code = look_up(marked, replica->volume->file, &found, err);
+    if (code == ATL_OK)
+        code = look_up(marked, waiting_of(marked, replica->generation), &waiting, err);
+    if (code != ATL_OK)
+        return code;
+    const bool is_current = found != NULL && strcmp(marked->mark, replica->generation) == 0;
+    const bool is_promoted = promotes && found != NULL && marked->mark[0] == '\0';
+    if (waiting == NULL)
+        return is_current || is_promoted ? ATL_OK : fail_outdated(replica->volume, err);
+    code = is_current ? ATL_OK : apply_waiting(replica, marked, found, cancel, err);
+    return code == ATL_OK ? remove_named(marked->storage, waiting_of(marked, replica->generation), err)
+                          : code;
+}
+
+static enum atl_code staged_settle(const struct storage_replica *replica, const atomic_bool *cancel,
+                                   struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    return settle_staged(replica, &marked, false, cancel, err);
+}
+
+static enum atl_code staged_open_settled(const struct storage_replica *replica, int *ret_fd,
+                                         struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    const enum atl_code code = lock_mark(replica, true, &marked, err);
+    if (code != ATL_OK)
+        return code;
+    return strcmp(marked.mark, replica->generation) == 0
+               ? storage_holders_open(replica->storage, replica->volume, NULL, ret_fd, err)
+               : fail_outdated(replica->volume, err);
+}
+
+static enum atl_code staged_promote(const struct storage_replica *replica, const char *bitmap,
+                                    struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
+    (void)bitmap;
+    enum atl_code code = settle_staged(replica, &marked, true, NULL, err);
+    if (code != ATL_OK || marked.mark[0] == '\0')
+        return code;
+    if (replica->volume->base)
+        code = storage_worker_call(replica->storage, &protect, err);
+    if (code == ATL_OK)
+        code = remove_companions(&marked, false, err);
+    return code == ATL_OK ? write_mark(&marked, "", err) : code;
+}
+
+static enum atl_code staged_demote(const struct storage_replica *replica, struct atl_error *err)
+{
+    MARKED_AT_EXIT struct marked marked = {.fd = -1};
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    enum atl_code code = lock_mark(replica, true, &marked, err);
+    if (code == ATL_OK && marked.mark[0] != '\0')
+        return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
+    if (code == ATL_OK)
+        code = storage_holders_open(replica->storage, replica->volume, NULL, &fd, err);
+    if (code == ATL_OK && fsync(fd) != 0)
+        code = storage_folder_copy_fail(err, replica->volume->name);
+    return code == ATL_OK ? write_mark(&marked, replica->generation, err) : code;
+}
+
 /* --- removal --- */
 
 static bool is_listed(const struct storage_volume *volume, char *const *keep, size_t keep_count)
@@ -369,8 +694,8 @@ static enum atl_code drop_volume(const struct storage_replica *replica, bool exp
 }
 
 /* Only a run names volumes to keep. Otherwise the guest may be here and use a kept volume. */
-static enum atl_code streams_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
-                                  size_t keep_count, struct atl_error *err)
+static enum atl_code drop_replicas(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
+                                   size_t keep_count, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
@@ -378,9 +703,14 @@ static enum atl_code streams_drop(const struct storage_definition *storage, uint
     for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name;
         struct storage_volume volume;
+        const char *file = file_of_waiting(name);
         name += strncmp(name, NEXT, strlen(NEXT)) == 0 ? strlen(NEXT) : 0;
-        if (device_read_name(storage, name, &volume) && volume.vmid == vmid &&
-            storage_manages(storage, &volume) && !is_listed(&volume, keep, keep_count))
+        if (!device_read_name(storage, file != NULL ? file : name, &volume) || volume.vmid != vmid ||
+            !storage_manages(storage, &volume) || is_listed(&volume, keep, keep_count))
+            continue;
+        if (file != NULL)
+            code = remove_named(storage, name, err);
+        else
             code = drop_volume(&(const struct storage_replica){.storage = storage, .volume = &volume},
                                keep_count > 0, err);
     }
@@ -395,5 +725,17 @@ const struct storage_replica_driver storage_replica_driver_streams = {
     .settle = streams_settle,
     .promote = streams_promote,
     .demote = streams_demote,
-    .drop = streams_drop,
+    .drop = drop_replicas,
+};
+
+const struct storage_replica_driver storage_replica_driver_staged = {
+    .stage = staged_stage,
+    .open_staged = staged_open,
+    .unstage = staged_unstage,
+    .receive = staged_receive,
+    .settle = staged_settle,
+    .open_settled = staged_open_settled,
+    .promote = staged_promote,
+    .demote = staged_demote,
+    .drop = drop_replicas,
 };

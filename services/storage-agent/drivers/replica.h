@@ -11,7 +11,8 @@ struct storage_replica {
     const struct storage_definition *storage;
     const struct storage_volume *volume;
     const char *generation;
-    const char *base; /* the data is the difference from this generation; NULL: the whole volume */
+    const char *base;     /* the data is the difference from this generation; NULL: the whole volume */
+    uint64_t image_bytes; /* for receive() on a device: the length of the data */
 };
 
 struct storage_replica_driver {
@@ -48,8 +49,9 @@ struct storage_replica_driver {
                           size_t keep_count, struct atl_error *err);
 };
 
-/* The second is for the volumes that storage_stream_of() accepts. */
-extern const struct storage_replica_driver storage_replica_driver_dir, storage_replica_driver_streams;
+/* The second is for the volumes that storage_stream_of() accepts, and the third for other raw devices. */
+extern const struct storage_replica_driver storage_replica_driver_dir, storage_replica_driver_streams,
+    storage_replica_driver_staged;
 
 /* True for vm-ID-kept-TIME-REST or subvol-ID-kept-TIME-REST, if the time has passed for which it is kept. */
 bool storage_kept_has_expired(const char *name, uint32_t vmid);

@@ -100,6 +100,12 @@ enum atl_code storage_scratch_hold(const struct storage_volume *volume, uint32_t
     return write_record(record, describe_process((pid_t)pid, &arena)) ? ATL_OK : fail_record(err);
 }
 
+void storage_scratch_expire(const struct storage_volume *volume)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)!truncate(record_path(volume, &arena), 0); /* usually there is none */
+}
+
 void storage_scratch_adopt(const struct storage_volume *volume)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

@@ -16,6 +16,8 @@ ATL_MUST_CHECK enum atl_code storage_scratch_create(const struct storage_definit
 /* Keeps the volume until the process ends. Errors: ATL_E_ABSENT it has expired. */
 ATL_MUST_CHECK enum atl_code storage_scratch_hold(const struct storage_volume *volume, uint32_t pid,
                                                   struct atl_error *err);
+/* Ends the hold on a volume, if that exists. */
+void storage_scratch_expire(const struct storage_volume *volume);
 /* Lets the sweep remove a volume that another node has left. Does not change a volume of this node. */
 void storage_scratch_adopt(const struct storage_volume *volume);
 /* Removes the expired volumes. A volume that is still open stays until a later call. */

@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/digest.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/lun.h"
 #include "drivers/replica.h"
 #include "io/block_digest.h"
 #include "io/fs.h"
@@ -16,12 +17,21 @@
 static struct storage_replica replica_of(const struct storage_job *job,
                                          const Atoll__Storage__V1__ReplicaRequest *params)
 {
-    return (struct storage_replica){job->storage, &job->volume, params->generation, params->since};
+    return (struct storage_replica){job->storage, &job->volume, params->generation, params->since,
+                                    params->needed_bytes};
+}
+
+static bool stages_on_devices(const struct storage_definition *storage)
+{
+    return storage_access_of(storage) == STORAGE_DEVICES && !storage_type_has_luns(storage->type_name) &&
+           atl_storage_type_stream(storage->type_name) == NULL;
 }
 
 static const struct storage_replica_driver *replicas_of(const struct storage_definition *storage,
                                                         const struct storage_volume *volume)
 {
+    if (stages_on_devices(storage))
+        return volume->format == STORAGE_RAW ? &storage_replica_driver_staged : NULL;
     return storage_stream_of(storage, volume) != NULL ? &storage_replica_driver_streams
                                                       : storage_driver_find(storage->type_name)->replicas;
 }
@@ -150,7 +160,7 @@ void storage_rpc_prune_generations(struct atl_request *request, const ProtobufCM
 static void read_digests(struct storage_job *job)
 {
     const Atoll__Storage__V1__ReadDigestsRequest *params = (const void *)job->input;
-    const struct storage_replica replica = {job->storage, &job->volume, params->generation, NULL};
+    const struct storage_replica replica = {job->storage, &job->volume, params->generation, NULL, 0};
     struct atl_block_digest *digests = atl_arena_array(&job->arena, struct atl_block_digest, params->count);
     Atoll__Storage__V1__ReadDigestsReply *reply = pb_storage_read_digests_reply_new(&job->arena);
     ATL_CLOSE_AT_EXIT int fd = -1;
@@ -172,7 +182,7 @@ static void handle_read_digests(struct atl_request *request, const ProtobufCMess
     struct storage_job *job = new_job(user, request, input, params->volid);
     if (job == NULL)
         return;
-    if (job->volume.format == STORAGE_RAW && !storage_manages(job->storage, &job->volume) &&
+    if (job->volume.format == STORAGE_RAW && storage_stream_of(job->storage, &job->volume) == NULL &&
         params->block_bytes % 4096 == 0) {
         storage_job_submit(job, read_digests);
         return;
@@ -233,10 +243,11 @@ void storage_rpc_settle_replica(struct atl_request *request, const ProtobufCMess
     }
     struct settle_op *op = atl_arena_new(&copy->arena, struct settle_op);
     copy->slot.volume = job->volume;
-    *op = (struct settle_op){.replica = {copy->storage, &copy->slot.volume,
-                                         copy_text(copy, params->generation), copy_text(copy, params->since)},
-                             .role = copy_text(copy, params->role),
-                             .bitmap = copy_text(copy, params->bitmap)};
+    *op =
+        (struct settle_op){.replica = {copy->storage, &copy->slot.volume, copy_text(copy, params->generation),
+                                       copy_text(copy, params->since), 0},
+                           .role = copy_text(copy, params->role),
+                           .bitmap = copy_text(copy, params->bitmap)};
     copy->op = op;
     copy->runs_unpolled = true;
     Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);
@@ -263,11 +274,12 @@ static void drop_replicas(struct storage_job *job)
     for (size_t i = 0; job->code == ATL_OK && i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
-        const bool has_streams = atl_storage_type_stream(storage->type_name) != NULL;
-        if (driver == NULL || (driver->replicas == NULL && !has_streams) ||
+        const bool has_devices = atl_storage_type_stream(storage->type_name) != NULL ||
+                                 (driver != NULL && stages_on_devices(storage));
+        if (driver == NULL || (driver->replicas == NULL && !has_devices) ||
             !holds_local_disks(job, storage) || driver->activate(storage, NULL) != ATL_OK)
             continue;
-        if (has_streams)
+        if (has_devices) /* both drivers have the same function */
             job->code = storage_replica_driver_streams.drop(storage, params->vmid, params->keep,
                                                             params->n_keep, &job->err);
         if (job->code == ATL_OK && driver->replicas != NULL)

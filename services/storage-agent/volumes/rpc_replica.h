@@ -8,6 +8,9 @@
 atl_handler_fn storage_rpc_stage_replica, storage_rpc_unstage_replica, storage_rpc_prune_generations,
     storage_rpc_settle_replica, storage_rpc_drop_replicas;
 
+/* send_staged.c: Send with replica.needed_bytes, which is the length of an image on a scratch volume. */
+atl_handler_fn storage_rpc_send_staged;
+
 void storage_serve_replica_digests(struct storage_agent *agent);
 
 /* For Receive, in the loop: finds the job's volume, and checks that this node may hold its replica. */

@@ -376,6 +376,14 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
         storage_job_end(job);
 }
 
+static void rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__ReplicaRequest *replica =
+        ((const Atoll__Storage__V1__SendRequest *)input)->replica;
+    (replica != NULL && replica->has_needed_bytes ? storage_rpc_send_staged : storage_rpc_send)(request,
+                                                                                                input, user);
+}
+
 void storage_serve_volumes(struct storage_agent *agent)
 {
     static const struct atl_handler handlers[] = {
@@ -385,7 +393,7 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"ImportCancel", storage_rpc_import_cancel},
         {"StopImports", storage_rpc_stop_imports},
         {"Receive", storage_rpc_receive},
-        {"Send", storage_rpc_send},
+        {"Send", rpc_send},
         {"Snapshot", storage_rpc_snapshot},
         {"FindSnapshot", storage_rpc_find_snapshot},
         {"Rollback", storage_rpc_rollback},

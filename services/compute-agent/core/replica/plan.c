@@ -9,7 +9,7 @@
 #include "core/vm/domxml.h"
 #include "pure/volid.h"
 
-enum { SECTOR = 512 };
+enum { SECTOR = 512, LATE_WRITES_BYTES = 1 << 30 };
 
 static bool is_included(const struct compute_disk *disk)
 {
@@ -107,6 +107,15 @@ uint64_t compute_replica_staged_size(const struct compute_replica_disk *disk)
     return (disk->size_bytes + SECTOR - 1) / SECTOR * SECTOR;
 }
 
+uint64_t compute_replica_needed_bytes(const struct compute_replica_disk *disk)
+{
+    if (!disk->is_device)
+        return compute_replica_since(disk) != NULL ? disk->dirty_bytes : disk->used_bytes;
+    const uint64_t most =
+        2 * disk->dirty_bytes + LATE_WRITES_BYTES; /* the guest writes after QEMU has counted */
+    return disk->method == COMPUTE_REPLICA_DIFFERENCE && most < disk->size_bytes ? most : disk->size_bytes;
+}
+
 static const char *reason_for_whole(const struct compute_replica_disk *disk)
 {
     if (disk->known == NULL || disk->known->generation == NULL)
@@ -118,7 +127,7 @@ static const char *reason_for_whole(const struct compute_replica_disk *disk)
     if (compute_volume_is_base(
             disk->volid)) /* a clone may be reading the replica, so no run writes into it */
         return "it belongs to a template";
-    if (disk->writer == COMPUTE_REPLICA_TPM || disk->writer == COMPUTE_REPLICA_NOBODY)
+    if (disk->writer == COMPUTE_REPLICA_TPM || (disk->writer == COMPUTE_REPLICA_NOBODY && !disk->is_device))
         return "QEMU does not track its changes";
     return disk->has_bitmap || strcmp(disk->format, "raw") == 0 ? NULL
                                                                 : "its dirty bitmap is missing or damaged";

@@ -30,21 +30,25 @@ struct compute_replica_disk {
     /* reported by the storage-agent and the file system */
     const char *path;
     const char *format;
-    bool has_streams; /* a generation is a snapshot of the storage */
-    bool has_since;   /* with streams: the volume still has the snapshot of known->generation */
+    bool has_streams;   /* a generation is a snapshot of the storage */
+    bool has_since;     /* with streams: the volume still has the snapshot of known->generation */
+    bool is_device;     /* without streams; nothing tells when it was written */
+    bool has_snapshots; /* a device, whose storage takes snapshots at once */
     uint64_t size_bytes;
     uint64_t used_bytes;
-    int held_fd; /* tells the file from a later one with its name; 0: none */
+    int held_fd; /* tells the file from a later one with its name; of a device: its image; 0: none */
     char *stamp; /* NULL while the guest may write the volume */
     const Atoll__Replication__V1__ReplicaDisk *known; /* what the target has, or NULL */
     /* reported by QEMU */
     const char *node;
-    bool has_bitmap; /* a usable one, since known->generation */
+    uint64_t node_bytes; /* less than size_bytes if the guest has only a slice */
+    bool has_bitmap;     /* a usable one, since known->generation */
     uint64_t dirty_bytes;
     const char **carried; /* bitmaps of backups that a migration takes along; NULL-terminated, or NULL */
     /* the run */
     enum compute_replica_method method;
-    const char *image; /* the staged image; NULL: none */
+    const char *image;   /* the staged image; NULL: none */
+    const char *scratch; /* of a device: the id of the volume that is `image` */
 };
 
 /* Lists the volumes that replication includes if their storage is local, each once, in the arena. */
@@ -61,6 +65,9 @@ char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t
 char *compute_replica_since(const struct compute_replica_disk *disk);
 /* An image has whole sectors, but TPM state has any size. */
 uint64_t compute_replica_staged_size(const struct compute_replica_disk *disk);
+
+/* Returns the data that the staged image needs room for: an estimate in a folder, and a limit on a device. */
+uint64_t compute_replica_needed_bytes(const struct compute_replica_disk *disk);
 
 /* True if the replica has the content of the original with this stamp. Both may be NULL. */
 bool compute_replica_is_current(const Atoll__Replication__V1__ReplicaDisk *known, const char *stamp);

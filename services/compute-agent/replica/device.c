@@ -1,0 +1,111 @@
+/*
+ * Replication: the staged image of a device. It lies on a scratch volume of the same storage.
+ *
+ * A running guest's QEMU may not open that volume, and it would keep a passed descriptor while the guest is
+ * paused. So it writes through qemu-nbd, which ends with this worker.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "drivers/tool.h"
+#include "guest/task_volumes.h"
+#include "io/fs.h"
+#include "io/process.h"
+#include "replica/replica.h"
+#include "vm/qmp.h"
+#include "vm/sockets.h"
+
+enum { OUTPUT_MAX_BYTES = 4096 };
+
+enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
+                                           struct compute_replica_disk *disk, struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const enum atl_code code = compute_guest_prepare_volume(sync->guest, disk->scratch, NULL, &info, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int fd = open(info->path, O_RDWR | O_CLOEXEC);
+    if (fd < 0 || !compute_replica_image_write_empty(fd, compute_replica_staged_size(disk)))
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", disk->scratch, strerror(errno));
+    disk->held_fd = ATL_STEAL_FD(fd);
+    disk->image = info->path;
+    return ATL_OK;
+}
+
+/* The descriptor is older than all writes, so it reports each page that the storage has rejected. */
+enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk, uint64_t *ret_bytes,
+                                            struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf output = {0};
+    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "qemu-img", "check", "--output=json", "-f", "qcow2",
+                                disk->image,        NULL};
+    if (fdatasync(disk->held_fd) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "%s: cannot stage the changed blocks: %s", disk->name,
+                        strerror(errno));
+    const enum atl_code code = atl_process_run(
+        &(const struct atl_process_options){.argv = argv, .capture = OUTPUT_MAX_BYTES}, &output, NULL, err);
+    if (code != ATL_OK)
+        return code;
+    COMPUTE_JSON_AT_EXIT struct json_object *report =
+        json_tokener_parse(output.length > 0 ? output.data : "");
+    *ret_bytes = compute_json_number(report, "image-end-offset");
+    if (*ret_bytes == 0)
+        return atl_fail(err, ATL_E_IO, NULL, "%s: qemu-img does not report the size of the staged image",
+                        disk->name);
+    return ATL_OK;
+}
+
+/* --- the server --- */
+
+static void on_server_ended(const struct atl_process_end *end, void *user)
+{
+    struct compute_replica_server *server = user;
+    server->process = NULL;
+    server->has_failed = end->exit_status != 0;
+}
+
+enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const char *image,
+                                           struct compute_replica_server *server, int *ret_fd,
+                                           struct atl_error *err)
+{
+    const char *path =
+        compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, "staged", &worker->arena);
+    ATL_CLOSE_AT_EXIT int listener = compute_vm_socket_listen(path);
+    ATL_CLOSE_AT_EXIT int fd = listener >= 0 ? compute_vm_socket_connect(path) : -1;
+    if (fd < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot use the socket '%s': %s", path, strerror(errno));
+    (void)unlink(path);
+    const char *const argv[] = {COMPUTE_IMAGE_TOOL,
+                                "--pdeathsig=KILL",
+                                "sh",
+                                "-c",
+                                "LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd \"$@\"",
+                                "sh",
+                                "--format=qcow2",
+                                "--cache=unsafe",
+                                "--detect-zeroes=on",
+                                image,
+                                NULL};
+    const struct atl_process_options options = {.argv = argv, .pass = &listener, .pass_count = 1};
+    const enum atl_code code = atl_process_start(atl_task_loop(worker->task), &options, on_server_ended,
+                                                 server, &server->process, err);
+    if (code == ATL_OK)
+        *ret_fd = ATL_STEAL_FD(fd);
+    return code;
+}
+
+static bool has_ended(void *user)
+{
+    return ((const struct compute_replica_server *)user)->process == NULL;
+}
+
+enum atl_code compute_replica_wait_server(struct compute_vm_task *worker,
+                                          struct compute_replica_server *server, struct atl_error *err)
+{
+    if (!atl_loop_wait_for(atl_task_loop(worker->task), has_ended, server, 10 * ATL_MINUTE))
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "qemu-nbd does not exit");
+    return server->has_failed ? atl_fail(err, ATL_E_IO, NULL, "qemu-nbd could not stage the changed blocks")
+                              : ATL_OK;
+}
