@@ -3,9 +3,11 @@
 #define COMPUTE_BACKUP_VM_BACKUP_H
 
 #include "backup/backup.h"
+#include "backup/scratch.h"
 #include "core/vm/backup.h"
 #include "disks/operation.h"
 #include "io/process.h"
+#include "vm/sockets.h"
 #include "vm/vm.h"
 
 struct json_object;
@@ -13,6 +15,13 @@ struct json_object;
 enum { COMPUTE_VM_BACKUP_DISKS_MAX = 64 };
 
 atl_task_fn compute_vm_task_backup, compute_vm_task_restore;
+
+/* --- vm_scratch.c --- */
+
+/* Records a scratch volume, or the path of a scratch file, for the end of the operation. name may be NULL. */
+void compute_vm_note_scratch(struct compute_vm_task *worker, const char *name);
+/* Removes them. QEMU should have closed them. */
+void compute_vm_free_scratch(struct compute_vm_task *worker);
 
 /* --- vm_contents.c; for methods --- */
 
@@ -78,9 +87,6 @@ ATL_MUST_CHECK enum atl_code compute_vm_mover_close_images(struct compute_vm_mov
 
 /* A socket in the guest's run folder. AppArmor lets QEMU use "nbd.sock" and "nbd-out.sock". */
 const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *name);
-/* These return a descriptor, or -1 with errno. Only root can connect to a new socket. */
-int compute_vm_socket_listen(const char *path);
-int compute_vm_socket_connect(const char *path);
 
 /* --- the disks of one backup --- */
 
@@ -93,9 +99,21 @@ struct compute_vm_source {
     Atoll__Backup__V1__ImageDisk *image;
     /* While QEMU has the disk open: */
     const char *node;
-    const char *device; /* QOM path */
-    int scratch_fd;     /* -1: none */
+    const char *device;              /* QOM path */
+    struct compute_scratch *scratch; /* may be that of several disks; NULL: none */
+    int scratch_fd;                  /* -1: none */
 };
+
+/* vm_scratch.c: the scratch files of the sources that QEMU can write. */
+
+/* is_paused: the guest stays paused. Call compute_vm_close_scratch() in any case. */
+ATL_MUST_CHECK enum atl_code compute_vm_open_scratch(struct compute_vm_task *worker,
+                                                     struct compute_vm_source *sources, size_t count,
+                                                     bool is_paused, struct atl_error *err);
+/* Errors: ATL_E_LIMIT the space is nearly full. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_scratch(const struct compute_vm_source *source,
+                                                      struct atl_error *err);
+void compute_vm_close_scratch(struct compute_vm_source *source);
 
 /* vm_bitmap.c. `bitmaps` is a list as QEMU or qemu-img prints it, or NULL. */
 
@@ -135,9 +153,20 @@ void compute_vm_export_close_files(struct compute_vm_task *worker);
 
 /* --- vm_live.c: a VM that runs while QEMU fills its volumes from an NBD server --- */
 
+/* A drive whose volume cannot have a backing image. */
+struct compute_vm_overlay {
+    struct compute_volume image; /* has the drive's name */
+    bool is_file;
+    const char *scratch_storage;                /* NULL: the root disk; then the volume may hold old data */
+    const Atoll__Storage__V1__VolumeInfo *info; /* of the prepared volume */
+    uint64_t backup_bytes;
+};
+
 struct compute_vm_live {
     struct compute_vm_task *worker;
-    const char *drives; /* a list; their volumes are empty qcow2 images */
+    const char *drives;                        /* a list; their volumes are empty qcow2 images */
+    const struct compute_vm_overlay *overlays; /* further drives */
+    size_t overlay_count;
     const char *source; /* for the log: "the backup" */
     uint64_t limit_bytes_s;
     /* Waits briefly. Errors: the server has ended; ATL_E_CANCELLED. */
@@ -168,10 +197,29 @@ ATL_MUST_CHECK enum atl_code compute_vm_run_live_import(struct compute_vm_task *
                                                         const struct compute_vm_live_import *import,
                                                         struct atl_error *err);
 
+/* --- vm_overlay.c --- */
+
+/* Creates the image. compute_vm_free_scratch() removes it. */
+ATL_MUST_CHECK enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker,
+                                                       struct compute_vm_overlay *overlay,
+                                                       struct atl_error *err);
+/* Fills the volumes of the overlays, and switches the running guest to them. */
+ATL_MUST_CHECK enum atl_code compute_vm_leave_overlays(const struct compute_vm_live *live,
+                                                       const Atoll__Backup__V1__BackupPlace *place,
+                                                       struct atl_error *err);
+
 /* --- vm_restore_live.c --- */
 
-/* Starts the guest on the backup, and copies the listed drives. The mover's job has all disks. */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover, const char *drives,
+/* The drives that get their data while the guest runs; see compute_vm_live. */
+struct compute_vm_live_drives {
+    const char *names;
+    struct compute_vm_overlay *overlays;
+    size_t overlay_count;
+};
+
+/* Starts the guest on the backup, and copies the drives. The mover's job has all disks. */
+ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
+                                                     const struct compute_vm_live_drives *drives,
                                                      struct atl_error *err);
 
 /* The part of the method Create that restores a backup. */

@@ -4,10 +4,12 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
 #include "drivers/device.h"
+#include "drivers/scratch.h"
 #include "import/import.h"
 #include "pure/storage_map.h"
 #include "transfer/copy_job.h"
 #include "volumes/rpc_replica.h"
+#include "volumes/scratch.h"
 
 /* --- Path, Prepare and Release --- */
 
@@ -83,6 +85,9 @@ static void inspect_volume(struct storage_job *job)
                                               .for_qemu = params->for_qemu,
                                               .arena = &job->arena};
     job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK && op->prepares && job->volume.is_plain &&
+        storage_name_is_scratch(job->volume.file))
+        job->code = storage_scratch_hold(&job->volume, params->holder_pid, &job->err);
     if (job->code == ATL_OK && op->prepares && job->driver->prepare != NULL)
         job->code = job->driver->prepare(job->storage, &job->volume, &preparation, &job->err);
     if (job->code == ATL_OK)
@@ -311,6 +316,7 @@ static void check_storage(struct storage_job *job)
         reply->has_avail_bytes = reply->has_total_bytes = code == ATL_OK;
         reply->avail_bytes = usage.avail_bytes;
         reply->total_bytes = usage.total_bytes;
+        pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
         pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
         pb_storage_check_reply_set_stream(reply, atl_storage_type_stream(job->storage->type_name));
@@ -370,6 +376,14 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
         storage_job_end(job);
 }
 
+static void rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    const Atoll__Storage__V1__ReplicaRequest *replica =
+        ((const Atoll__Storage__V1__SendRequest *)input)->replica;
+    (replica != NULL && replica->has_needed_bytes ? storage_rpc_send_staged : storage_rpc_send)(request,
+                                                                                                input, user);
+}
+
 void storage_serve_volumes(struct storage_agent *agent)
 {
     static const struct atl_handler handlers[] = {
@@ -379,7 +393,7 @@ void storage_serve_volumes(struct storage_agent *agent)
         {"ImportCancel", storage_rpc_import_cancel},
         {"StopImports", storage_rpc_stop_imports},
         {"Receive", storage_rpc_receive},
-        {"Send", storage_rpc_send},
+        {"Send", rpc_send},
         {"Snapshot", storage_rpc_snapshot},
         {"FindSnapshot", storage_rpc_find_snapshot},
         {"Rollback", storage_rpc_rollback},
@@ -403,4 +417,5 @@ void storage_serve_volumes(struct storage_agent *agent)
     };
     atl_bus_serve(agent->bus, &atl_svc_storage_v1_Volumes, handlers, ATL_COUNT(handlers), agent);
     storage_serve_replica_digests(agent);
+    storage_start_scratch_sweep(agent);
 }
