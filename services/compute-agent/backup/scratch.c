@@ -13,13 +13,13 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "ct/helper/helper.h"
 #include "drivers/tool.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "io/loop_device.h"
 #include "io/process.h"
 
-enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB, RESERVE_MAX_BYTES = 1 << 30, DEVICE_PATH_BYTES = 32 };
+enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB, RESERVE_MAX_BYTES = 1 << 30 };
 
 /* --- the storage --- */
 
@@ -58,6 +58,7 @@ enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t si
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     pb_storage_alloc_request_set_storage(&request, scratch->storage);
     pb_storage_alloc_request_set_purpose(&request, "scratch");
+    pb_storage_alloc_request_set_format(&request, scratch->prefers_device ? "raw" : NULL);
     request.vmid = guest->vmid;
     request.size_bytes = (size_bytes / MIB + 1) * MIB;
     enum atl_code code = compute_guest_alloc_volume(guest, &request, &volume, err);
@@ -94,7 +95,7 @@ bool compute_scratch_fills_storage(struct compute_scratch *scratch)
                       &arena, &output, NULL) != ATL_OK)
         return false;
     const Atoll__Storage__V1__CheckReply *status = (const void *)output;
-    return status->thin && status->has_avail_bytes &&
+    return (status->thin || !scratch->is_device) && status->has_avail_bytes &&
            compute_scratch_room(status->avail_bytes, status->total_bytes) == 0;
 }
 
@@ -173,19 +174,30 @@ static enum atl_code mount_device(struct compute_scratch *scratch, const char *d
     return enter_folder(scratch, root, "files", err); /* the rule of AppArmor needs a folder */
 }
 
-/* source may be a file. */
-static enum atl_code make_file_system(struct compute_scratch *scratch, const char *source,
-                                      struct atl_error *err)
+static enum atl_code use_device(struct compute_scratch *scratch, const char *device, struct atl_error *err)
 {
-    char loop[DEVICE_PATH_BYTES];
-    struct stat about;
-    const bool is_block = stat(source, &about) == 0 && S_ISBLK(about.st_mode);
-    ATL_CLOSE_AT_EXIT int fd = is_block ? -1 : compute_ct_loop_attach(source, false, loop, sizeof loop, err);
-    if (!is_block && fd < 0)
-        return ATL_E_IO;
-    const char *device = is_block ? source : loop;
     const enum atl_code code = format_device(device, err);
     return code == ATL_OK ? mount_device(scratch, device, err) : code;
+}
+
+static enum atl_code use_file(struct compute_scratch *scratch, int file, struct atl_error *err)
+{
+    char loop[ATL_LOOP_DEVICE_PATH];
+    ATL_CLOSE_AT_EXIT int fd = atl_loop_device_attach(file, "scratch space", loop, err);
+    return fd >= 0 ? use_device(scratch, loop, err) : ATL_E_IO;
+}
+
+/* A file may stand for the volume's device. */
+static enum atl_code use_volume(struct compute_scratch *scratch, struct atl_error *err)
+{
+    struct stat about;
+    if (stat(scratch->path, &about) == 0 && S_ISBLK(about.st_mode))
+        return use_device(scratch, scratch->path, err);
+    ATL_CLOSE_AT_EXIT int file = open(scratch->path, O_RDWR | O_CLOEXEC);
+    if (file < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", scratch->path, strerror(errno));
+    /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
+    return use_file(scratch, file, err);
 }
 
 /* --- folders --- */
@@ -225,8 +237,7 @@ static enum atl_code open_on_server(struct compute_scratch *scratch, uint64_t si
         return code;
     remove_left_files(scratch->folder_fd);
     code = compute_scratch_create_file(scratch, size_bytes, &fd, err);
-    return code == ATL_OK ? make_file_system(scratch, atl_arena_format(arena, "/proc/self/fd/%d", fd), err)
-                          : code;
+    return code == ATL_OK ? use_file(scratch, fd, err) : code;
 }
 
 static enum atl_code open_folder(struct compute_scratch *scratch, struct atl_error *err)
@@ -241,20 +252,30 @@ static enum atl_code open_folder(struct compute_scratch *scratch, struct atl_err
     return ATL_OK;
 }
 
+static enum atl_code open_on_storage(struct compute_scratch *scratch, uint64_t size_bytes,
+                                     struct atl_error *err)
+{
+    enum atl_code code = compute_scratch_alloc(scratch, size_bytes, err);
+    if (code == ATL_OK)
+        code = scratch->is_device ? use_volume(scratch, err) : open_folder(scratch, err);
+    return code == ATL_OK && is_on_server(scratch->folder_fd) ? open_on_server(scratch, size_bytes, err)
+                                                              : code;
+}
+
 enum atl_code compute_scratch_open(struct compute_scratch *scratch, uint64_t data_bytes,
                                    struct atl_error *err)
 {
     const uint64_t size_bytes = (data_bytes + data_bytes / 32 + SPARE_BYTES) / MIB * MIB;
     struct atl_error error = {0};
-    enum atl_code code = scratch->storage != NULL ? compute_scratch_alloc(scratch, size_bytes, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = scratch->is_device ? make_file_system(scratch, scratch->path, err) : open_folder(scratch, err);
-    if (code != ATL_OK || scratch->storage == NULL || !is_on_server(scratch->folder_fd))
-        return code;
-    code = open_on_server(scratch, size_bytes, scratch->is_chosen ? err : &error);
+    if (scratch->storage == NULL)
+        return open_folder(scratch, err);
+    const enum atl_code code = open_on_storage(scratch, size_bytes, scratch->is_chosen ? err : &error);
     if (code == ATL_OK || scratch->is_chosen)
         return code;
+    if (code == ATL_E_CANCELLED)
+        return atl_fail(err, code, NULL, "%s", error.text);
     compute_scratch_log_root_disk(scratch->guest, scratch->storage, error.text); /* a server may deny root */
     scratch->storage = scratch->path = NULL;
+    scratch->is_device = false;
     return open_folder(scratch, err);
 }

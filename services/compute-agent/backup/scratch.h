@@ -15,6 +15,7 @@ struct compute_scratch {
     struct compute_guest_task *guest;
     const char *storage; /* NULL: `path`, or else the root disk */
     bool is_chosen;      /* by the user, so the root disk does not replace it */
+    bool prefers_device; /* over a folder of its own, which QEMU may be unable to reach */
     const char *path;    /* a folder, or a volume's device */
     const char *volid;   /* NULL: it has no volume */
     bool is_device;

@@ -157,7 +157,8 @@ void compute_vm_export_close_files(struct compute_vm_task *worker);
 struct compute_vm_overlay {
     struct compute_volume image; /* has the drive's name */
     bool is_file;
-    const char *scratch_storage;                /* NULL: the root disk; then the volume may hold old data */
+    bool is_on_root_disk;
+    const char *scratch_storage;                /* NULL: none is thin; then the volume may hold old data */
     const Atoll__Storage__V1__VolumeInfo *info; /* of the prepared volume */
     uint64_t backup_bytes;
 };

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "atoll/backup/v1/image.msg.h"
@@ -18,6 +19,8 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "replica/image.h"
+
+#define ROOT_FOLDER "/var/tmp"
 
 enum { TABLES_BYTES = 16 << 20, ZERO_STEP_BYTES = 1 << 30 };
 
@@ -46,24 +49,35 @@ static enum atl_code write_image(const char *path, uint64_t size_bytes, struct a
     return ATL_OK;
 }
 
+/* Returns false if the overlay must lie on the root disk. */
+static bool place_on_storage(struct compute_vm_task *worker, const char *name, uint64_t size_bytes,
+                             struct compute_scratch *scratch)
+{
+    struct atl_error error = {.text = "the disk is not on a thin storage"};
+    const bool is_placed =
+        scratch->storage != NULL && compute_scratch_alloc(scratch, size_bytes, &error) == ATL_OK;
+    compute_vm_note_scratch(worker, scratch->volid);
+    if (!is_placed)
+        compute_scratch_log_root_disk(&worker->guest, name, error.text);
+    return is_placed;
+}
+
 enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker, struct compute_vm_overlay *overlay,
                                         struct atl_error *err)
 {
-    struct compute_scratch scratch = {
-        .guest = &worker->guest, .storage = overlay->scratch_storage, .path = "/var/tmp", .folder_fd = -1};
+    struct compute_scratch scratch = {.guest = &worker->guest,
+                                      .storage = overlay->scratch_storage,
+                                      .prefers_device = true,
+                                      .folder_fd = -1};
     struct compute_volume *volume = &overlay->image;
     const uint64_t size_bytes = overlay->info->size_bytes;
     struct stat about;
-    enum atl_code code = ATL_OK;
-    if (scratch.storage != NULL)
-        code = compute_scratch_alloc(&scratch, size_bytes + size_bytes / 256 + TABLES_BYTES, err);
-    else
-        compute_scratch_log_root_disk(&worker->guest, volume->name, "the disk is not on a thin storage");
-    compute_vm_note_scratch(worker, scratch.volid);
-    volume->path = scratch.path;
-    overlay->is_file = !scratch.is_device;
-    if (code == ATL_OK && overlay->is_file)
-        code = create_file(worker, scratch.path, &volume->path, err);
+    overlay->is_on_root_disk =
+        !place_on_storage(worker, volume->name, size_bytes + size_bytes / 256 + TABLES_BYTES, &scratch);
+    volume->path = overlay->is_on_root_disk ? ROOT_FOLDER : scratch.path;
+    overlay->is_file = overlay->is_on_root_disk || !scratch.is_device;
+    const enum atl_code code =
+        overlay->is_file ? create_file(worker, volume->path, &volume->path, err) : ATL_OK;
     if (code != ATL_OK)
         return code;
     ATL_CLOSE_AT_EXIT int direct = open(volume->path, O_RDONLY | O_DIRECT | O_CLOEXEC);
@@ -76,11 +90,24 @@ enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker, struct c
 
 /* --- the volumes --- */
 
+static bool fills_root_disk(const struct compute_vm_live *live)
+{
+    struct statvfs space;
+    for (size_t i = 0; i < live->overlay_count; i++)
+        if (live->overlays[i].is_on_root_disk && statvfs(ROOT_FOLDER, &space) == 0)
+            return compute_scratch_room((uint64_t)space.f_bavail * space.f_frsize,
+                                        (uint64_t)space.f_blocks * space.f_frsize) == 0;
+    return false;
+}
+
 static enum atl_code step_guest(const struct compute_vm_live *live, struct atl_error *err)
 {
     compute_crash_at_step(live->worker->task, "vm-restore-pulling");
     if (!compute_vm_is_active(live->worker))
         return atl_fail(err, ATL_E_STATE, NULL, "the VM has stopped before the end of the restore");
+    if (fills_root_disk(live))
+        return atl_fail(err, ATL_E_LIMIT, NULL,
+                        "the guest's writes fill the root disk; restore without live-restore");
     return live->step(live->user, err);
 }
 

@@ -248,7 +248,8 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
     pb_storage_receive_request_set_used_bytes(&request, is_renamed ? bytes : 2 * bytes);
     if (disk->is_device) {
         pb_storage_replica_request_set_needed_bytes(request.replica, bytes);
-        request.used_bytes = bytes + (request.replica->since == NULL ? disk->used_bytes : bytes);
+        request.used_bytes =
+            bytes + (request.replica->since == NULL && disk->used_bytes > bytes ? disk->used_bytes : bytes);
     }
     if (disk->has_streams) {
         pb_storage_receive_request_set_format(&request, disk->format);

@@ -394,7 +394,8 @@ static enum atl_code staged_stage(const struct storage_replica *replica, uint64_
     if (code != ATL_OK)
         return code;
     code = storage_driver_device.check_copy(
-        replica->storage, -1, (replica->base == NULL ? found->used_bytes : 0) + SPARE_BYTES, err);
+        replica->storage, -1,
+        (needed_bytes < found->used_bytes ? needed_bytes : found->used_bytes) + SPARE_BYTES, err);
     if (code == ATL_OK)
         code = storage_scratch_create(replica->storage, &staged,
                                       needed_bytes + found->size_bytes / 1024 + SPARE_BYTES, err);

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -109,6 +110,12 @@ void storage_scratch_expire(const struct storage_volume *volume)
 void storage_scratch_adopt(const struct storage_volume *volume)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    glob_t found = {0}; /* two storages may have the same volumes */
+    const int result =
+        glob(atl_arena_format(&arena, "%s/*:%s", records_folder(&arena), volume->file), 0, NULL, &found);
+    globfree(&found);
+    if (result == 0)
+        return;
     (void)mkdir(records_folder(&arena), 0700); /* may exist */
     int record = open(record_path(volume, &arena), O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     storage_close_fd(&record);

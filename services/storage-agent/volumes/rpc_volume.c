@@ -85,9 +85,11 @@ static void inspect_volume(struct storage_job *job)
                                               .for_qemu = params->for_qemu,
                                               .arena = &job->arena};
     job->code = job->driver->activate(job->storage, &job->err);
-    if (job->code == ATL_OK && op->prepares && job->volume.is_plain &&
-        storage_name_is_scratch(job->volume.file))
-        job->code = storage_scratch_hold(&job->volume, params->holder_pid, &job->err);
+    if (job->code == ATL_OK && job->volume.is_plain && storage_name_is_scratch(job->volume.file))
+        job->code = op->prepares && params->holder_pid != 0
+                        ? storage_scratch_hold(&job->volume, params->holder_pid, &job->err)
+                        : atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' is the scratch space of a task",
+                                   job->volume.name);
     if (job->code == ATL_OK && op->prepares && job->driver->prepare != NULL)
         job->code = job->driver->prepare(job->storage, &job->volume, &preparation, &job->err);
     if (job->code == ATL_OK)

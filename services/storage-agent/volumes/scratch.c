@@ -17,7 +17,7 @@
 static void create_volume(struct storage_job *job, Atoll__Storage__V1__AllocatedVolume *reply)
 {
     const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
-    const bool is_folder = (job->storage->formats & 1U << STORAGE_SUBVOL) != 0;
+    const bool is_folder = (job->storage->formats & 1U << STORAGE_SUBVOL) != 0 && request->format == NULL;
     struct storage_volume volume;
     uint64_t random = 0;
     atl_random_bytes_or_abort(&random, sizeof random);

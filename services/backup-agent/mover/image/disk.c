@@ -205,12 +205,11 @@ static void trim_range(const struct backup_image_disk *disk, uint64_t offset, ui
 enum atl_code backup_image_disk_release(const struct backup_image_disk *disk, struct atl_error *err)
 {
     uint64_t end = disk->spec->size_bytes;
-    if (disk->spec->has_scratch_fd &&
-        sync_file_range(disk->spec->scratch_fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0)
+    for (uint64_t at = 0; at < end; at += RANGE_MAX) /* first, so that little is left to write */
+        trim_range(disk, at, end - at < RANGE_MAX ? end - at : RANGE_MAX);
+    if (disk->spec->has_scratch_fd && fdatasync(disk->spec->scratch_fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "the scratch space of %s has failed: %s", disk->spec->device,
                         strerror(errno));
-    for (uint64_t at = 0; at < end; at += RANGE_MAX)
-        trim_range(disk, at, end - at < RANGE_MAX ? end - at : RANGE_MAX);
     return ATL_OK;
 }
 

@@ -181,7 +181,7 @@ static enum atl_code save_running(struct save_op *op, const Atoll__Lxc__V1__File
         code = compute_ct_output_add(op->output, entry, &content, err);
     }
     /* If the storage has rejected a cached page, a read may have returned other data. */
-    if (code == ATL_OK && sync_file_range(COMPUTE_CT_SCRATCH_FD, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0)
+    if (code == ATL_OK && fdatasync(COMPUTE_CT_SCRATCH_FD) != 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot write to scratch space: %s", strerror(errno));
     return code;
 }
