@@ -39,11 +39,12 @@ void atl_stream_set_socket(int fd)
 
 SSL_CTX *atl_stream_context(const SSL_METHOD *method)
 {
+    char groups[] = "X25519:P-256:P-384"; /* a host may prefer a slow one */
     SSL_CTX *context = SSL_CTX_new(method);
     atl_assert(context != NULL);
     int good =
         SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 &&
-        SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384") == 1 && /* a host may prefer a slow one */
+        SSL_CTX_set1_groups_list(context, groups) == 1 &&
         SSL_CTX_set_ciphersuites(
             context, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384") == 1;
     atl_assert(good);
