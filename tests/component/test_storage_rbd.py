@@ -92,7 +92,7 @@ class Rbd(unittest.TestCase):
         self.env.wait_for_agent(120, 300)
         self.ceph.run("ceph", "osd", "pool", "set-quota", "small", "max_bytes", str(2 << 20))
         run("head -c 8388608 /dev/urandom >/dev/data; dd if=/dev/data of=/dev/vdb bs=1M count=4 conv=fsync")
-        wait_for("the warning", 120, lambda: is_warned("the pool is full, so the writes of its guests wait; raise its quota"), 1)
+        wait_for("the warning", 120, lambda: is_warned("is full, so the writes of its guests wait; raise its quota"), 1)
         wait_for("the flag", 120, lambda: "full_quota" in self.ceph.run("ceph", "osd", "pool", "ls", "detail"), 1)
         pid = run("dd if=/dev/data of=/dev/vdb bs=1M conv=fsync && md5sum /dev/data")
         self.assertFalse(wait_until(5, lambda: output(pid), 0.5))

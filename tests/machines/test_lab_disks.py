@@ -100,7 +100,8 @@ class Disks(unittest.TestCase):
         do("delete", "disks/zfs/vault", **CLEAN)
 
     def test_a_wide_pool_has_its_layout(self) -> None:
-        do("post", "disks/zfs", name="wide", raidlevel="draid", devices=",".join(DISKS[:4]), **{"draid-config": "data=2,spares=1"})
+        do("post", "disks/zfs", name="wide", raidlevel="draid", devices=",".join(DISKS[:4]),
+           **{"draid-config": "data=2,spares=1"})
         self.assertEqual(groups_of("wide")["draid1:2d:4c:1s-0"], DISKS[:4])
         do("delete", "disks/zfs/wide", **CLEAN)
         do("post", "disks/zfs", name="wide", raidlevel="raidz", devices=",".join(DISKS[:3]))

@@ -5,11 +5,11 @@ from support.trial_disks import add_trial_disk
 OLD, GOOD = (f"/dev/disk/by-id/ata-EXAMPLE_{number}" for number in (1, 2))
 # This kernel has no ZFS. tests/machines/test_lab_disks.py checks the real answers.
 POOLS = [{"name": "vault", "health": "DEGRADED", "size": 4 << 40, "alloc": 1 << 40, "free": 3 << 40}]
+MIRROR = {"name": "mirror-0", "state": "DEGRADED", "msg": "", "children": [
+    {"name": OLD, "state": "FAULTED", "read": 3, "msg": "too many errors"}, {"name": GOOD, "state": "ONLINE", "msg": ""}]}
 POOL = {"name": "vault", "state": "DEGRADED", "status": "A device has failed.", "action": "Replace it.", "progress": 0.25,
         "scan": "resilver in progress", "errors": "No known data errors",
-        "children": [{"name": "vault", "msg": "", "children": [{"name": "mirror-0", "state": "DEGRADED", "msg": "", "children": [
-            {"name": OLD, "state": "FAULTED", "read": 3, "msg": "too many errors"},
-            {"name": GOOD, "state": "ONLINE", "msg": ""}]}]}]}
+        "children": [{"name": "vault", "msg": "", "children": [MIRROR]}]}
 ANSWER = """const [answers, plain] = [arguments[0], fetch];
 window.fetch = (url, options) => {
     const data = answers[String(url).split('/disks/')[1]];
