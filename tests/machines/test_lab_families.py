@@ -113,14 +113,14 @@ class Faults(unittest.TestCase):
         self.assertEqual(status["pause-reason"], "no space for virtio1")
 
     def test_a_full_thin_pool_pauses_the_guest(self) -> None:
-        shell("truncate -s 200M /srv/full.lvm; vgcreate full $(losetup -f --show /srv/full.lvm)\n"
-              "lvcreate -y -L 4M -T full/pool")
-        self.start_writer(310, "fullthin", type="lvmthin", vgname="full", thinpool="pool")
+        shell("truncate -s 200M /srv/full.lvm; vgcreate tight $(losetup -f --show /srv/full.lvm)\n"
+              "lvcreate -y -L 4M -T tight/pool")
+        self.start_writer(310, "fullthin", type="lvmthin", vgname="tight", thinpool="pool")
         self.wait_for_pause(310)
         self.assertIn("the thin pool is 100 % full", str(do("get", "storage/fullthin/status")))
-        shell("lvextend --size 64M full/pool")
+        shell("lvextend --size 64M tight/pool")
         do("post", "qemu/310/status/resume")
-        self.check_writes(310, "/dev/full/vm-310-disk-0")
+        self.check_writes(310, "/dev/tight/vm-310-disk-0")
 
     def test_a_full_zfs_pool_pauses_the_guest(self) -> None:
         shell("modprobe zfs; truncate -s 160M /srv/full.zfs; zpool create -O compression=off small /srv/full.zfs\n"
