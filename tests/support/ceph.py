@@ -101,7 +101,7 @@ class Ceph:
         """Returns the settings of an rbd storage on it."""
         self.ceph("osd", "pool", "create", name)
         self.run("rbd", "pool", "init", name)
-        wait_for("the pool's space", 60, lambda: any(
+        wait_for("the pool's space", 400, lambda: any(
             pool["name"] == name and pool["stats"]["max_avail"] for pool in self.ceph("df")["pools"]), 0.5)
         return {"type": "rbd", "pool": name, **self.login()}
 

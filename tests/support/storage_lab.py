@@ -27,7 +27,7 @@ class LabCeph(Ceph):
     def __init__(self, lab: StorageLab) -> None:
         self.lab = lab
         self.folder, self.fsid, self.address, self.monhost = "/srv/ceph", str(uuid.uuid4()), "127.0.0.1", f"127.0.0.1:{PORT}"
-        lab.shell(f"mkdir {self.folder}")
+        lab.shell(f"mkdir {self.folder}; rm -r /usr/share/ceph/mgr/*/")  # an emulated manager needs a minute for each module
 
     def run(self, *command: str) -> str:
         return self.lab.shell(f"CEPH_CONF={self.folder}/ceph.conf {shlex.join(command)}")
