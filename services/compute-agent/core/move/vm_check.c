@@ -178,7 +178,9 @@ static void check_volumes(const struct compute_move_input *input, struct atl_err
             continue;
         }
         const char *format = volume->as_raw ? "raw" : volume->format;
-        if (volume->move == COMPUTE_MOVE_COPY && !supports_format(storage, format))
+        /* The target lists the formats that a transfer can bring. A replica needs no transfer. */
+        if (volume->move == COMPUTE_MOVE_COPY && volume->generation == NULL &&
+            !supports_format(storage, format))
             atl_errors_add(errors, volume->name, "storage '%s' does not support format '%s'",
                            volume->to_storage, format);
         if (volume->move != COMPUTE_MOVE_NONE)
