@@ -124,6 +124,11 @@ ATL_MUST_CHECK enum atl_code atl_bus_key(const char *key_file, uint8_t ret_publi
  */
 ATL_MUST_CHECK enum atl_code atl_bus_join_cluster(struct atl_bus *bus, const struct atl_bus_cluster *cluster,
                                                   struct atl_error *err);
+/*
+ * For a service that stays connected to all nodes for work in the background: its calls send one heartbeat a
+ * second, so they need 3 s to notice a dead node. Call it before atl_bus_join_cluster().
+ */
+void atl_bus_use_slow_heartbeat(struct atl_bus *bus);
 /* Returns this service's public key (32 bytes). Valid after atl_bus_join_cluster(). */
 const uint8_t *atl_bus_public_key(const struct atl_bus *bus);
 const char *atl_bus_service(const struct atl_bus *bus);

@@ -161,6 +161,11 @@ enum atl_code atl_bus_join_cluster(struct atl_bus *bus, const struct atl_bus_clu
     return ATL_OK;
 }
 
+void atl_bus_use_slow_heartbeat(struct atl_bus *bus)
+{
+    bus->has_slow_heartbeat = true;
+}
+
 void atl_bus_cluster_done(struct atl_bus *bus)
 {
     struct atl_bus_cluster_state *cluster = bus->cluster;

@@ -322,6 +322,7 @@ struct atl_bus_peer {
     atl_ns reopen_at;
     atl_ns backoff;
     uint64_t connection; /* number of the current connection */
+    bool accepted;       /* the other side accepted the connection; the handshake may still run */
     bool connected;
     atl_ns answered_at; /* time of the last reply */
     atl_ns failed_at;   /* last time a call failed because the peer was unavailable */
@@ -413,6 +414,7 @@ struct atl_bus {
     size_t remote_count; /* peers on other nodes */
     struct bus_publisher *publisher;
     struct bus_subscriber *subscribers;
+    bool has_slow_heartbeat;
     struct atl_bus_cluster_state *cluster; /* NULL: other nodes are not known */
     struct bus_listener *listener;         /* NULL: other nodes cannot call */
     struct atl_bus_stub *stubs;

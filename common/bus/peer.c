@@ -171,6 +171,7 @@ static void close_socket(struct atl_bus_peer *peer)
     peer->watch = NULL;
     (void)zmq_close(peer->socket);
     peer->socket = NULL;
+    peer->accepted = false;
     peer->connected = false;
 }
 
@@ -225,6 +226,8 @@ static void peer_event(void *user, unsigned int event)
     if (event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
         peer->connected = true;
         atl_bus_peer_flush(peer);
+    } else if (event == ZMQ_EVENT_CONNECTED) {
+        peer->accepted = true;
     } else if (event == ZMQ_EVENT_CONNECT_RETRIED) {
         on_connect_retried(peer);
     } else {
@@ -303,8 +306,12 @@ static void peer_tick(void *user)
     expire_queued(peer);
     if (peer->queued.first != NULL)
         return;
-    if (peer->node != NULL && !peer->connected)
-        close_socket(peer);     /* stop reconnecting to an offline node */
+    /*
+     * Stops reconnecting to an offline node. A handshake keeps its own timeout, because a busy node would
+     * otherwise spend its time on handshakes that the callers abandon.
+     */
+    if (peer->node != NULL && !peer->accepted)
+        close_socket(peer);
     atl_timer_free(peer->tick); /* the queue is empty */
     peer->tick = NULL;
 }

@@ -369,7 +369,7 @@ static void subscriber_event(void *user, unsigned int event)
 {
     struct bus_subscriber *subscriber = user;
     if (event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED || event == ZMQ_EVENT_DISCONNECTED ||
-        event == ZMQ_EVENT_CONNECT_RETRIED)
+        event == ZMQ_EVENT_CONNECT_RETRIED || event == ZMQ_EVENT_CONNECTED)
         return;
     close_socket(subscriber);
     subscriber->open = atl_loop_timer(subscriber->bus->loop, OPEN_AFTER, 0, open_again, subscriber);

@@ -9,7 +9,7 @@
 enum {
     MONITOR_EVENTS = ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED |
                      ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
-                     ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_CONNECT_RETRIED
+                     ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_CONNECT_RETRIED | ZMQ_EVENT_CONNECTED
 };
 
 int atl_bus_receive(void *socket, zmq_msg_t parts[3])
@@ -149,13 +149,13 @@ void atl_bus_secure_server(struct atl_bus *bus, void *socket)
  * Subscribers send fewer, because they also receive the publisher's heartbeats, and because their heartbeats
  * are most of the idle traffic of a large cluster.
  */
-static void set_heartbeat(void *socket)
+static void set_heartbeat(const struct atl_bus *bus, void *socket)
 {
     int type = 0;
     size_t size = sizeof type;
     int rc = zmq_getsockopt(socket, ZMQ_TYPE, &type, &size);
     atl_assert(rc == 0);
-    int heartbeat = type == ZMQ_SUB ? 1000 : 250;
+    int heartbeat = type == ZMQ_SUB || bus->has_slow_heartbeat ? 1000 : 250;
     set_int(socket, ZMQ_HEARTBEAT_IVL, heartbeat);
     set_int(socket, ZMQ_HEARTBEAT_TIMEOUT, 3 * heartbeat);
 }
@@ -163,7 +163,7 @@ static void set_heartbeat(void *socket)
 void atl_bus_secure_client(struct atl_bus *bus, void *socket, const uint8_t server_key[ATL_BUS_KEY_SIZE])
 {
     set_tcp(socket);
-    set_heartbeat(socket);
+    set_heartbeat(bus, socket);
     set_key(socket, ZMQ_CURVE_SERVERKEY, server_key);
     set_key(socket, ZMQ_CURVE_PUBLICKEY, bus->cluster->public_key);
     set_key(socket, ZMQ_CURVE_SECRETKEY, bus->cluster->secret_key);

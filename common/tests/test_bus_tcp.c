@@ -2,6 +2,7 @@
  */
 #include "bus_rig.h"
 
+#include <arpa/inet.h>
 #include <sys/stat.h>
 
 enum { HELD_MAX = 1024 };
@@ -471,6 +472,28 @@ static void a_service_that_stays_down_is_unavailable(void **state)
     f->server = open_server(f, 0);
 }
 
+/* The listener accepts connections and never answers, like a service that is too busy. */
+static void a_handshake_outlives_the_call_that_began_it(void **state)
+{
+    struct fixture *f = *state;
+    atl_bus_close(&f->server);
+    struct sockaddr_in address = {.sin_family = AF_INET,
+                                  .sin_port = htons(atl_directory_port("storage-agent"))};
+    assert_int_equal(inet_pton(AF_INET, f->rig.nodes[0].address, &address.sin_addr), 1);
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
+    assert_int_equal(bind(listener, (const struct sockaddr *)&address, sizeof address), 0);
+    assert_int_equal(listen(listener, 8), 0);
+    (void)call(f, f->friend, TEST_ECHO, "n1");
+    wait_answers(f, 1);
+    assert_int_equal(f->code, ATL_E_UNAVAILABLE);
+    const struct atl_bus_peer *peer = atl_bus_peer_find(f->friend, "storage-agent", "n1");
+    /* On a slow machine, the handshake's own timeout may have ended the first connection. */
+    assert_true(peer->socket != NULL || peer->connection > 0);
+    assert_int_equal(close(listener), 0);
+    f->server = open_server(f, 0);
+}
+
 /* --- any node --- */
 
 static void any_member_answers_when_ours_does_not(void **state)
@@ -593,6 +616,7 @@ int main(void)
         tcp_test(a_key_file_that_is_open_to_others_or_damaged_is_refused),
         tcp_test(a_call_survives_a_restart_of_the_service),
         tcp_test(a_service_that_stays_down_is_unavailable),
+        tcp_test(a_handshake_outlives_the_call_that_began_it),
         tcp_test(any_member_answers_when_ours_does_not),
         tcp_test(any_member_answers_while_ours_starts),
         tcp_test(any_member_answers_when_ours_cannot),

@@ -25,8 +25,7 @@ static const struct atl_program_option program_options[] = {
      &certificate_life, NULL},
     {"events-listen", "HOST:PORT", "address of the ZeroMQ publisher of events (default: *:8098)",
      &options.events_listen, NULL},
-    {"history-step", "SECONDS", "for tests: a shorter step of the history (default: 60)", &history_step,
-     NULL},
+    {"history-step", "SECONDS", "for tests: another step of the history (default: 60)", &history_step, NULL},
     {"tasks-dir", "DIR", "the folder with the node's tasks/ (default: the state folder)", &options.tasks_dir,
      NULL},
 };
@@ -45,9 +44,8 @@ static enum atl_code parse_certificate_life(int64_t *ret_seconds, struct atl_err
 static enum atl_code parse_history_step(int64_t *ret_seconds, struct atl_error *err)
 {
     int64_t seconds = CONFIG_HISTORY_STEP_S;
-    if (history_step != NULL &&
-        (!atl_int_from_text(history_step, &seconds) || seconds < 1 || seconds > CONFIG_HISTORY_STEP_S))
-        return atl_fail(err, ATL_E_INVALID, "history-step", "'%s' is not a number of seconds from 1 to 60",
+    if (history_step != NULL && (!atl_int_from_text(history_step, &seconds) || seconds < 1 || seconds > 3600))
+        return atl_fail(err, ATL_E_INVALID, "history-step", "'%s' is not a number of seconds from 1 to 3600",
                         history_step);
     *ret_seconds = seconds;
     return ATL_OK;

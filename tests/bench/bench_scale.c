@@ -110,7 +110,9 @@ static void start_store(size_t i)
     (void)snprintf(node->address, sizeof node->address, "127.79.%zu.%zu", i / 200, 1 + i % 200);
     config_fixture_init_node(&node->f, node->name);
     make_caller_folders(node);
-    const char *words[CONFIG_FIXTURE_OPTIONS] = {"--engine", "etcd", "--etcd", rig.endpoints[0]};
+    /* Each node records the history of all guests. On one disk, 64 nodes would write 85 GiB. */
+    const char *words[CONFIG_FIXTURE_OPTIONS] = {"--engine",       "etcd",           "--etcd",
+                                                 rig.endpoints[0], "--history-step", "3600"};
     memcpy(node->f.backend, words, sizeof words);
     config_fixture_start(&node->f);
 }

@@ -239,6 +239,17 @@ static void on_push_reply(const struct atl_reply *reply, void *user)
     serve_waiters(push);
 }
 
+static void send_push(struct compute_push *push, Atoll__Store__V1__PushRequest *request,
+                      struct atl_arena *arena)
+{
+    request->node = atl_arena_strdup(arena, push->compute->options.node);
+    request->epoch = push->epoch;
+    request->sequence = ++push->sequence;
+    push->call =
+        atl_bus_call(push->compute->bus, &atl_rpc_store_v1_Status_Push, &request->base,
+                     &(const struct atl_call_options){.deadline = 5 * ATL_SECOND}, on_push_reply, push);
+}
+
 static void push_now(void *user)
 {
     struct compute_push *push = user;
@@ -247,9 +258,6 @@ static void push_now(void *user)
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Store__V1__PushRequest request = pb_store_push_request();
-    request.node = atl_arena_strdup(&arena, push->compute->options.node);
-    request.epoch = push->epoch;
-    request.sequence = ++push->sequence;
     request.has_full = push->want_full;
     request.full = push->want_full;
     const atl_ns began = atl_clock_monotonic();
@@ -258,17 +266,25 @@ static void push_now(void *user)
     const atl_ns rest = (atl_clock_monotonic() - began) * REST_PER_WORK;
     push->rest_until = began + (rest < rest_max ? rest : rest_max);
     push->want_full = false;
-    push->call =
-        atl_bus_call(push->compute->bus, &atl_rpc_store_v1_Status_Push, &request.base,
-                     &(const struct atl_call_options){.deadline = 5 * ATL_SECOND}, on_push_reply, push);
+    send_push(push, &request, &arena);
 }
 
-/* With thousands of guests, the counters come less often. A change of state still comes at once. */
+/*
+ * With thousands of guests, the counters come less often. A change of state still comes at once. An empty
+ * push takes their place, because a node can ask for the full status only in its answer to a push.
+ */
 static void on_period(void *user)
 {
     struct compute_push *push = user;
-    if (push->want_full || atl_clock_monotonic() >= push->rest_until)
+    if (push->want_full || atl_clock_monotonic() >= push->rest_until) {
         push_now(push);
+        return;
+    }
+    if (push->call != NULL)
+        return;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Store__V1__PushRequest request = pb_store_push_request();
+    send_push(push, &request, &arena);
 }
 
 static void push_soon_fired(void *user)

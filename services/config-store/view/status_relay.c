@@ -43,6 +43,7 @@ static void join_cluster(struct config_status_relay *relay)
 {
     if (relay->tree_cache != NULL)
         return;
+    atl_bus_use_slow_heartbeat(relay->config->bus);
     relay->tree_cache =
         atl_tree_cache_open(relay->config->bus, (const char *const[]){ATL_DIRECTORY_PREFIX, NULL});
     relay->cluster =

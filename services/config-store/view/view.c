@@ -166,7 +166,7 @@ static void handle_push(struct atl_request *request, const ProtobufCMessage *inp
     }
     bool fits = config_status_push(config->view->status, source, push, atl_loop_now(config->loop));
     if (push->n_storage > 0)
-        config_status_pools(config->view->status, atl_authorizer_acl(config->authorizer));
+        config_status_storage_pools(config->view->status, atl_authorizer_acl(config->authorizer));
     config_events_push(config->events, push);
     bool missed = principal->node == NULL && config_status_relay_send(config->status_relay, source, push);
     pb_store_push_reply_set_want_full(&reply, !fits || missed);

@@ -194,6 +194,11 @@ void config_status_pools(struct config_status *status, const struct atl_acl *acl
         const struct atl_pool *pool = atl_acl_pool_of(acl, false, id);
         set_text(&status->guests[i]->row.pool, pool != NULL ? pool->id : NULL);
     }
+    config_status_storage_pools(status, acl);
+}
+
+void config_status_storage_pools(struct config_status *status, const struct atl_acl *acl)
+{
     for (size_t i = 0; i < status->storage_count; i++) {
         const struct atl_pool *pool = atl_acl_pool_of(acl, true, status->storages[i]->row.storage);
         set_text(&status->storages[i]->row.pool, pool != NULL ? pool->id : NULL);

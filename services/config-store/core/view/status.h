@@ -65,6 +65,8 @@ void config_status_guest(struct config_status *status, const struct config_guest
 void config_status_hastate(struct config_status *status, uint32_t vmid, const char *type, const char *state);
 /* Updates the pool of each guest and storage after a change of user.cfg. The acl is borrowed for the call. */
 void config_status_pools(struct config_status *status, const struct atl_acl *acl);
+/* The same for the storages alone, after a push that may have added some. */
+void config_status_storage_pools(struct config_status *status, const struct atl_acl *acl);
 /* Adds a node if it is new, even if its agents have not pushed yet. */
 void config_status_node(struct config_status *status, const char *node);
 /* Removes a node and its storages. */
