@@ -22,7 +22,7 @@ atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_
   LIBS storage_agent_drivers atl_store_client atl_stream atl_block_digest atl_nbd)
 target_sources(storage_agent_core PRIVATE core/lock.c core/chain.c core/history.c core/identity.c)
 target_sources(storage_agent_drivers PRIVATE worker/lock.c drivers/group.c drivers/chain.c drivers/chain_snapshot.c
-  drivers/chain_volume.c files/client.c files/files.c files/mount.c drivers/btrfs.c drivers/device_replica.c)
+  drivers/chain_volume.c drivers/dir_chain.c files/client.c files/files.c files/mount.c drivers/btrfs.c drivers/device_replica.c)
 target_link_libraries(storage_agent_drivers PUBLIC atl_store_client)
 target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c content/rpc_about.c)
 atl_service(storage-files files/helper.c LIBS storage_agent_drivers)

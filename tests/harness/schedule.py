@@ -138,6 +138,7 @@ LONG = {
     "testbed.life_device_replicas": LongTest(200, (COMPUTE + "replica/", STORAGE + "drivers/device_replica.c")),
     "testbed.life_mixed": LongTest(200, (STORAGE,)),
     "testbed.life_chain": LongTest(300, (STORAGE + "drivers/", "services/compute-agent/disks/")),
+    "testbed.life_dir_chain": LongTest(300, (STORAGE + "drivers/", "services/compute-agent/disks/")),
     "testbed.life_btrfs": LongTest(200, (STORAGE, "services/storage-worker/")),
     "testbed.life_streams": LongTest(400, (STORAGE, "services/storage-worker/", COMPUTE + "move/", COMPUTE + "replica/")),
     "testbed.life_rbd": LongTest(250, (STORAGE, "services/storage-worker/")),

@@ -47,6 +47,18 @@ class SharedFolders(Folders):
         return {"type": "dir", "path": os.path.join(self.pool, name), "shared": 1}
 
 
+class FolderChains(Folders):
+    """Two local dir storages with qcow2 chains."""
+    has_chains = True
+
+    def settings(self, name: str) -> dict[str, Any]:
+        return {**super().settings(name), "snapshot-as-volume-chain": 1}
+
+
+class SharedFolderChains(FolderChains, SharedFolders):
+    """The same on shared folders."""
+
+
 class Strict(Folders):
     """Two local storages of tests/support/strict_plugin.py."""
 
@@ -166,4 +178,4 @@ class Gluster(Folders):
 
 
 KINDS = {"dir": Folders, "shared-dir": SharedFolders, "strict": Strict, "mixed": Mixed, "chain": Chains, "rbd": Rbd,
-         "btrfs": Btrfs, "glusterfs": Gluster}
+         "btrfs": Btrfs, "glusterfs": Gluster, "dir-chain": FolderChains, "shared-dir-chain": SharedFolderChains}

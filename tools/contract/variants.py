@@ -14,9 +14,9 @@ ANY = "nodes disable content bwlimit".split()
 FILES = [*ANY, *"path content-dirs prune-backups max-protected-backups mkdir create-base-path create-subdirs".split()]
 IMAGES = [*FILES, "format", "preallocation"]
 STORAGES = {
-    "dir": DIR_SETTINGS,
-    "nfs": [*IMAGES, "server", "export", "options"],
-    "cifs": [*IMAGES, *"server share subdir username password domain smbversion options".split()],
+    "dir": [*DIR_SETTINGS, "snapshot-as-volume-chain"],
+    "nfs": [*IMAGES, "server", "export", "options", "snapshot-as-volume-chain"],
+    "cifs": [*IMAGES, *"server share subdir username password domain smbversion options snapshot-as-volume-chain".split()],
     "glusterfs": [*IMAGES, "server", "server2", "volume", "transport"],
     "cephfs": [*FILES, *"monhost username keyring subdir fs-name fuse options".split()],
     "rbd": [*ANY, *"monhost pool data-pool namespace username keyring krbd".split()],

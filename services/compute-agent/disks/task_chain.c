@@ -32,7 +32,7 @@ static enum atl_code read_domain(struct compute_vm_task *worker, const char **re
 bool compute_vm_has_layers(struct compute_vm_task *worker)
 {
     const char *xml = NULL;
-    return read_domain(worker, &xml, NULL) == ATL_OK && compute_domain_has_layers(xml);
+    return read_domain(worker, &xml, NULL) == ATL_OK && compute_domain_has_qcow2(xml);
 }
 
 struct open_chain {
@@ -47,7 +47,7 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
 {
     struct atl_error cause = {0};
     enum atl_code code = read_domain(worker, &chain->xml, err);
-    if (code != ATL_OK || !compute_domain_has_layers(chain->xml))
+    if (code != ATL_OK || !compute_domain_has_qcow2(chain->xml))
         return code;
     code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &chain->info,
                                      &cause);
@@ -108,8 +108,12 @@ enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char
     /* After a save of the memory, QEMU 10 accepts no layer on an inactive image. Older ones lack this. */
     (void)compute_qmp_run(worker, "blockdev-set-active",
                           COMPUTE_JSON({"active", .json = json_object_new_boolean(true)}), NULL);
-    const char *xml =
-        compute_layer_xml(chain.xml, chain.target, chain.info->layers[count - 1]->path, &worker->arena);
+    const struct compute_volume layer = {.path = chain.info->layers[count - 1]->path,
+                                         .block = strcmp(chain.info->kind, "block") == 0,
+                                         .shared = chain.info->shared};
+    if (layer.shared && !layer.block)
+        compute_vm_give_to_qemu(worker, layer.path);
+    const char *xml = compute_layer_xml(chain.xml, chain.target, &layer, &worker->arena);
     return worker->driver->volumes->add_layer(worker->hypervisor, worker->spec->vmid, xml, err);
 }
 

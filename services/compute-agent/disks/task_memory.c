@@ -201,7 +201,7 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
     const char *here = compute_domain_move_firmware(compute_move_xml_without_bases(xml, &worker->arena),
                                                     machine->ovmf_code, &worker->arena);
     for (size_t i = 0; i < machine->volume_count; i++) /* a chain may have another highest layer now */
-        if (machine->volumes[i].block && strcmp(machine->volumes[i].format, "qcow2") == 0)
+        if (strcmp(machine->volumes[i].format, "qcow2") == 0)
             here = compute_domain_set_source(here, &machine->volumes[i], &worker->arena);
     return worker->driver->volumes->restore(worker->hypervisor, path,
                                             compute_domain_without_bridges(here, &worker->arena), err);

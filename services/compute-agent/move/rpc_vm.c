@@ -274,8 +274,8 @@ static enum atl_code fill_precondition(struct compute_vm_module *qemu,
             compute_move_shared(check_op.storage_configs, check_op.storage_count, volumes[i].storage);
         volumes[i].stream =
             compute_move_stream(check_op.storage_configs, check_op.storage_count, &volumes[i]);
-        volumes[i].has_native_snapshots = compute_move_keeps_snapshots(
-            check_op.storage_configs, check_op.storage_count, volumes[i].storage);
+        volumes[i].has_native_snapshots =
+            compute_move_keeps_snapshots(check_op.storage_configs, check_op.storage_count, &volumes[i]);
         if (!volumes[i].declared_shared && !volumes[i].shared)
             add_disk(reply, &volumes[i], arena);
     }

@@ -70,10 +70,11 @@ static enum atl_code report_errors(struct compute_move_source *source, const str
                     source->worker.spec->vmid, errors->items[0].field, errors->items[0].text);
 }
 
-/* The snapshots of a device stay on its storage, also as layers or copies. */
+/* Layers stay on their storage. So do the snapshots of a device, also as copies. */
 static bool keeps_snapshots(const Atoll__Storage__V1__VolumeInfo *info)
 {
-    return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 || info->grows_outside);
+    return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 ||
+                                       strcmp(info->snapshots, "chain") == 0 || info->grows_outside);
 }
 
 static void read_info(const struct compute_move_source *source, const Atoll__Storage__V1__VolumeInfo *info,

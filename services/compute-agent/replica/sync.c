@@ -73,11 +73,6 @@ static enum atl_code prepare_device(struct compute_guest_task *guest, struct com
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    if (strcmp(disk->format, "raw") != 0)
-        return atl_fail(err, ATL_E_INVALID, NULL,
-                        "%s: '%s' is a qcow2 chain, which cannot be replicated; move it to the format raw, "
-                        "or set replicate=0",
-                        disk->name, disk->volid);
     const enum atl_code code = compute_guest_prepare_volume(guest, disk->volid, NULL, &info, err);
     if (code != ATL_OK)
         return code;
@@ -110,6 +105,13 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         if (obstacle != NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
         disk.is_device = info->grows_outside && !disk.has_streams;
+        if ((info->snapshots != NULL && strcmp(info->snapshots, "chain") == 0) ||
+            (disk.is_device && strcmp(info->format, "raw") != 0))
+            return atl_fail(
+                err, ATL_E_INVALID, NULL,
+                "%s: '%s' is a qcow2 chain, which cannot be replicated; move it to the format raw, "
+                "or set replicate=0",
+                disk.name, disk.volid);
         disk.stamp = disk.has_streams || disk.is_device ? stamp_of(guest, info) : NULL;
         disk.path = info->path;
         disk.format = info->format;

@@ -301,6 +301,8 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     }
     if (volume->shared && writes && worker->driver == &compute_libvirt_driver) {
         compute_vm_give_to_qemu(worker, volume->path);
+        for (size_t i = 0; i + 1 < info->n_layers; i++)
+            compute_vm_give_to_qemu(worker, info->layers[i]->path);
         give_base_to_qemu(worker, info);
     }
     return file_info(volume->name, volume, err);

@@ -13,12 +13,19 @@ bool storage_type_has_chains(const char *type)
     return strcmp(type, "lvm") == 0 || strcmp(type, "plugin") == 0;
 }
 
+/* A volume's name cannot contain '@'. AppArmor lets libvirt read the headers of files with this ending. */
+static const char *ending_of(const struct storage_volume *volume)
+{
+    return volume->is_plain ? volume->file : "qcow2";
+}
+
 bool storage_layer_name(const struct storage_volume *volume, uint32_t number, const char *snapshot,
                         struct storage_layer *ret_layer)
 {
     struct storage_layer layer = {.device = *volume, .number = number};
-    if (snprintf(layer.device.file, sizeof layer.device.file, PREFIX "%" PRIu32 ".%s.%s", number, snapshot,
-                 volume->file) >= (int)sizeof layer.device.file ||
+    if (snprintf(layer.device.file, sizeof layer.device.file, "%s%s" PREFIX "%" PRIu32 ".%s.%s",
+                 volume->is_plain ? "" : volume->file, volume->is_plain ? "" : "@", number, snapshot,
+                 ending_of(volume)) >= (int)sizeof layer.device.file ||
         !atl_copy(layer.snapshot, sizeof layer.snapshot, snapshot))
         return false;
     (void)atl_copy(layer.device.name, sizeof layer.device.name, layer.device.file); /* it is larger */
@@ -35,9 +42,13 @@ bool storage_layer_read(const struct storage_volume *volume, const char *device,
         *ret_layer = (struct storage_layer){.device = *volume};
         return true;
     }
-    if (strncmp(device, PREFIX, strlen(PREFIX)) != 0)
+    const size_t file_length = strlen(volume->file);
+    if (!volume->is_plain && (strncmp(device, volume->file, file_length) != 0 || device[file_length] != '@'))
         return false;
-    const char *at = device + strlen(PREFIX);
+    const char *at = volume->is_plain ? device : device + file_length + 1;
+    if (strncmp(at, PREFIX, strlen(PREFIX)) != 0)
+        return false;
+    at += strlen(PREFIX);
     const size_t digits = strspn(at, "0123456789");
     if (digits == 0 || digits > NUMBER_DIGITS_MAX || at[0] == '0' || at[digits] != '.')
         return false;
@@ -45,7 +56,7 @@ bool storage_layer_read(const struct storage_volume *volume, const char *device,
         number = number * 10 + (uint32_t)(*at - '0');
     const size_t length = strcspn(++at, ".");
     if (length == 0 || length >= sizeof snapshot || at[length] != '.' ||
-        strcmp(at + length + 1, volume->file) != 0)
+        strcmp(at + length + 1, ending_of(volume)) != 0)
         return false;
     memcpy(snapshot, at, length);
     return storage_layer_name(volume, number, snapshot, ret_layer);

@@ -1,9 +1,9 @@
 /*
- * Names and sizes of the layers of a qcow2 chain on devices.
+ * Names and sizes of the layers of a qcow2 chain.
  *
  * The volume itself is the lowest layer. Each snapshot adds the device layer-NUMBER.SNAPSHOT.VOLUME, which
  * takes the writes from then on. No layer is ever renamed, so QEMU's paths stay valid. For a raw volume, a
- * device of that name is a copy.
+ * device of that name is a copy. In a folder, the layer is the file FILE@layer-NUMBER.SNAPSHOT.qcow2.
  */
 #ifndef STORAGE_CORE_CHAIN_H
 #define STORAGE_CORE_CHAIN_H

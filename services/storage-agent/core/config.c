@@ -143,10 +143,10 @@ static void choose_formats(struct storage_definition *storage, const Atoll__Stor
     const struct storage_type *type = storage->type;
     storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
     storage->formats = type != NULL ? type->formats : 0;
-    if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name)) {
+    if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name))
         storage->formats |= 1U << STORAGE_QCOW2;
+    if (config->snapshot_as_volume_chain && (storage->formats & 1U << STORAGE_QCOW2) != 0)
         storage->default_format = STORAGE_QCOW2;
-    }
     if (config->format != NULL)
         (void)storage_format_from_text(config->format, &storage->default_format);
 }

@@ -37,6 +37,7 @@ static const char *const dir_keys[] = {
     "create-base-path",
     "create-subdirs",
     "is_mountpoint",
+    "snapshot-as-volume-chain",
     NULL,
 };
 static const char *const dir_fixed[] = {"path", NULL};
@@ -61,9 +62,11 @@ static const struct storage_type types[] = {
     {"dir", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW, dir_keys,
      dir_fixed, STORAGE_DIRECT},
     {"nfs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), FILE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "export", "options"), KEYS("server", "export"), STORAGE_MOUNTED},
+     KEYS(IMAGE_KEYS, "server", "export", "options", "snapshot-as-volume-chain"), KEYS("server", "export"),
+     STORAGE_MOUNTED},
     {"cifs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "share", "subdir", "username", "password", "domain", "smbversion", "options"),
+     KEYS(IMAGE_KEYS, "server", "share", "subdir", "username", "password", "domain", "smbversion", "options",
+          "snapshot-as-volume-chain"),
      KEYS("server", "share"), STORAGE_MOUNTED},
     {"glusterfs", ALL_FILES | BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
      KEYS(IMAGE_KEYS, "server", "server2", "volume", "transport"), KEYS("server", "volume"), STORAGE_MOUNTED},

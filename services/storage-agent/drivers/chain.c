@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/volume.msg.h"
+#include "drivers/dir.h"
 #include "transfer/run.h"
 #include "transfer/zeros.h"
 
@@ -19,13 +21,46 @@ static int by_number(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-enum atl_code chain_read(const struct storage_definition *storage, const struct storage_volume *volume,
-                         struct chain *chain, struct atl_error *err)
+static enum atl_code find_files(struct chain *chain, const struct storage_volume *volume,
+                                struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    size_t capacity = 0;
+    const enum atl_code code = dir_open_parent(chain->storage, volume, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    DIR *stream = dir_stream(folder);
+    if (stream == NULL)
+        return dir_fail(err, "cannot read the folder of", volume->name);
+    const struct dirent *entry = NULL;
+    for (errno = 0; (entry = readdir(stream)) != NULL; errno = 0) {
+        struct chain_link link = {.fd = -1};
+        struct stat st;
+        if (!storage_layer_read(volume, entry->d_name, &link.layer))
+            continue;
+        const bool is_found = files_stat(folder, entry->d_name, &st) == 0;
+        if (!is_found && errno != ENOENT)
+            break;
+        if (!is_found || !S_ISREG(st.st_mode) || dir_is_placeholder(folder, entry->d_name, &st))
+            continue;
+        link.info.used_bytes = (uint64_t)st.st_blocks * 512;
+        chain->links = atl_arena_grow(&chain->arena, chain->links, chain->count, &capacity, sizeof link);
+        chain->links[chain->count++] = link;
+    }
+    const int reason = errno; /* a layer that is missed would make an old state the current one */
+    (void)closedir(stream);
+    if (reason != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot read the folder of '%s': %s", volume->name,
+                        strerror(reason));
+    return ATL_OK;
+}
+
+static enum atl_code find_devices(struct chain *chain, const struct storage_volume *volume,
+                                  struct atl_error *err)
 {
     struct storage_worker_call call = {.verb = "list", .arena = &chain->arena};
     size_t capacity = 0;
-    chain->storage = storage;
-    const enum atl_code code = storage_worker_call(storage, &call, err);
+    const enum atl_code code = storage_worker_call(chain->storage, &call, err);
     if (code != ATL_OK)
         return code;
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
@@ -37,6 +72,17 @@ enum atl_code chain_read(const struct storage_definition *storage, const struct 
         chain->links = atl_arena_grow(&chain->arena, chain->links, chain->count, &capacity, sizeof link);
         chain->links[chain->count++] = link;
     }
+    return ATL_OK;
+}
+
+enum atl_code chain_read(const struct storage_definition *storage, const struct storage_volume *volume,
+                         struct chain *chain, struct atl_error *err)
+{
+    chain->storage = storage;
+    chain->has_files = !volume->is_plain;
+    const enum atl_code code = (chain->has_files ? find_files : find_devices)(chain, volume, err);
+    if (code != ATL_OK)
+        return code;
     if (chain->count > 1)
         qsort(chain->links, chain->count, sizeof *chain->links, by_number);
     if (chain->count == 0 || chain->links[0].layer.number != 0)
@@ -69,31 +115,64 @@ size_t chain_top(const struct chain *chain, size_t count)
     return at;
 }
 
-/* QEMU or another node may have written the header past the page cache. */
-static enum atl_code open_link(struct chain *chain, struct chain_link *link, uint8_t *head,
+static enum atl_code open_file(struct chain *chain, struct chain_link *link, int access,
                                struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int folder = -1;
+    const struct storage_volume *file = &link->layer.device;
+    const enum atl_code code = dir_open_parent(chain->storage, file, false, &folder, err);
+    if (code != ATL_OK)
+        return code;
+    link->path = storage_volume_path(chain->storage, file, &chain->arena);
+    link->fd = files_openat(folder, file->file, access | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    if (link->fd < 0)
+        return dir_fail(err, "cannot open", file->file);
+    /* qemu-img needs one user that can write all its files. The next start gives them back to QEMU. */
+    if (access == O_RDWR)
+        (void)files_adopt(link->fd);
+    return ATL_OK;
+}
+
+static enum atl_code open_layer(struct chain *chain, struct chain_link *link, int access,
+                                struct atl_error *err)
 {
     const struct storage_hold hold = {.is_brief = true};
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     storage_close_fd(&link->fd);
+    if (chain->has_files)
+        return open_file(chain, link, access, err);
     const enum atl_code code =
         storage_holders_add(chain->storage, &link->layer.device, &hold, &chain->arena, &reply, err);
     if (code != ATL_OK)
         return code;
     link->path = reply->path;
-    link->fd = files_open(link->path, O_RDONLY | O_CLOEXEC);
-    ATL_CLOSE_AT_EXIT int direct = files_open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
-    if (link->fd < 0 || pread(direct >= 0 ? direct : link->fd, head, HEAD_BYTES, 0) != HEAD_BYTES)
+    link->fd = files_open(link->path, access | O_CLOEXEC);
+    if (link->fd < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", link->path, strerror(errno));
+    return ATL_OK;
+}
+
+/* QEMU or another node may have written the header of a device past the page cache. */
+static enum atl_code open_link(struct chain *chain, struct chain_link *link, uint8_t *head,
+                               struct atl_error *err)
+{
+    const enum atl_code code = open_layer(chain, link, O_RDONLY, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_CLOSE_AT_EXIT int direct =
+        chain->has_files ? -1 : files_open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    if (pread(direct >= 0 ? direct : link->fd, head, HEAD_BYTES, 0) != HEAD_BYTES)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", link->path, strerror(errno));
     return ATL_OK;
 }
 
-/* A header may name only a lower layer of the same volume, because QEMU would open any file. */
+/* A header may name only a lower layer of the same volume, because QEMU would open any file. The dir driver
+ * checks the base of a linked clone. */
 static enum atl_code follow_backing(const struct chain *chain, const struct storage_image *image, size_t *at,
                                     struct atl_error *err)
 {
     const char *name = chain->links[*at].layer.device.file;
-    if (*at == 0 && !image->has_external_files)
+    if (*at == 0 && (chain->has_files || !image->has_external_files))
         return ATL_OK;
     while (*at > 0)
         if (strcmp(chain->links[--*at].layer.device.file, image->backing) == 0)
@@ -134,18 +213,61 @@ enum atl_code chain_evict(struct chain *chain, struct atl_error *err)
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < chain->count; i++) {
         storage_close_fd(&chain->links[i].fd);
-        code = storage_holders_evict(chain->storage, &chain->links[i].layer.device, NULL, err);
+        if (!chain->has_files)
+            code = storage_holders_evict(chain->storage, &chain->links[i].layer.device, NULL, err);
     }
     return code;
 }
 
-enum atl_code chain_make_writable(struct chain_link *link, struct atl_error *err)
+enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link, struct atl_error *err)
 {
-    int fd = files_open(link->path, O_RDWR | O_CLOEXEC);
-    if (fd < 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", link->path, strerror(errno));
-    storage_close_fd(&link->fd);
-    link->fd = fd;
+    return open_layer(chain, link, O_RDWR, err);
+}
+
+enum atl_code chain_prepare_layers(struct chain *chain, struct storage_preparation *preparation,
+                                   struct atl_error *err)
+{
+    struct atl_arena *arena = preparation->arena;
+    const struct storage_hold hold = {.pid = preparation->holder_pid};
+    if (preparation->snapshot != NULL)
+        return atl_fail(err, ATL_E_INVALID, "snapshot", "a snapshot of '%s' is not a volume of its own",
+                        chain->links[0].layer.device.name);
+    enum atl_code code = chain_open(chain, chain->count, false, err);
+    preparation->layers = atl_arena_array(arena, Atoll__Storage__V1__VolumeLayer *, chain->count + 1);
+    for (size_t i = 0; code == ATL_OK && i < chain->count; i++) {
+        const struct chain_link *link = &chain->links[i];
+        if (!link->is_used)
+            continue;
+        Atoll__Storage__V1__VolumeLayer *layer = pb_storage_volume_layer_new(arena);
+        pb_storage_volume_layer_copy_path(layer, arena, link->path);
+        pb_storage_volume_layer_copy_snapshot(layer, arena, i > 0 ? link->layer.snapshot : NULL);
+        preparation->layers[preparation->layer_count++] = layer;
+        preparation->path = layer->path;
+        if (!chain->has_files)
+            code = storage_holders_keep(&link->layer.device, &hold, err);
+    }
+    return code;
+}
+
+enum atl_code chain_open_layers(struct chain *chain, const char *snapshot, struct storage_source *source,
+                                struct atl_error *err)
+{
+    const char *name = chain->links[0].layer.device.name;
+    const size_t count = snapshot != NULL ? chain_find(chain, snapshot) : chain->count;
+    if (count == 0)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", name, snapshot);
+    const enum atl_code code = chain_open(chain, count, false, err);
+    if (code != ATL_OK)
+        return code;
+    const size_t top = chain_top(chain, count);
+    if (top > 0 && source->lower_fds == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; clone the VM, or delete them first",
+                        name);
+    for (size_t i = 0; i < top; i++)
+        if (chain->links[i].is_used)
+            source->lower_fds[source->lower_count++] = ATL_STEAL_FD(chain->links[i].fd);
+    source->fd = ATL_STEAL_FD(chain->links[top].fd);
+    source->image_bytes = chain->links[top].image_bytes;
     return ATL_OK;
 }
 
@@ -167,8 +289,19 @@ enum atl_code chain_run(struct chain *chain, size_t top, const char *const *word
 {
     const char *argv[WORDS_MAX + 2] = {"qemu-img"};
     const char *image = "null";
-    int fds[STORAGE_LAYERS_MAX];
+    int fds[STORAGE_LAYERS_MAX + 1];
     unsigned int count = 0;
+    /* Without the base, a merge would drop the zeros that hide its data. */
+    ATL_CLEANUP(storage_source_close) struct storage_source lowest = {.fd = -1, .base_fd = -1};
+    const enum atl_code code =
+        chain->has_files ? dir_open_source(chain->storage, &chain->links[0].layer.device, NULL, &lowest, err)
+                         : ATL_OK;
+    if (code != ATL_OK)
+        return code;
+    if (lowest.base_fd >= 0) {
+        image = storage_image_options(lowest.base_format, 3, "", &chain->arena);
+        fds[count++] = lowest.base_fd;
+    }
     for (size_t i = 0; i <= top; i++) {
         if (!chain->links[i].is_used)
             continue;

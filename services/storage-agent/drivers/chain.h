@@ -1,4 +1,5 @@
-/* Volumes on devices with snapshots as layers; see core/chain.h, and VolumeLayer in volume.proto. */
+/* Volumes with snapshots as layers, on devices or in a folder; see core/chain.h, and VolumeLayer in
+ * volume.proto. */
 #ifndef STORAGE_DRIVERS_CHAIN_H
 #define STORAGE_DRIVERS_CHAIN_H
 
@@ -7,7 +8,7 @@
 
 struct chain_link {
     struct storage_layer layer;
-    struct storage_info info; /* of the device */
+    struct storage_info info; /* of the device or file */
     /* chain_open() sets these. */
     int fd;
     const char *path;
@@ -17,6 +18,7 @@ struct chain_link {
 
 struct chain {
     const struct storage_definition *storage;
+    bool has_files; /* the layers are not devices */
     struct atl_arena arena;
     struct chain_link *links; /* the lowest first */
     size_t count;
@@ -38,7 +40,7 @@ ATL_MUST_CHECK enum atl_code chain_open(struct chain *chain, size_t count, bool 
                                         struct atl_error *err);
 /* Returns the place of the highest layer below `count` that is in use. */
 size_t chain_top(const struct chain *chain, size_t count);
-/* Closes and deactivates all layers. Errors: ATL_E_CONFLICT a guest has one open. */
+/* Closes all layers, and deactivates devices. Errors: ATL_E_CONFLICT a guest has a device open. */
 ATL_MUST_CHECK enum atl_code chain_evict(struct chain *chain, struct atl_error *err);
 /* Writes an empty image. backing may be NULL. */
 ATL_MUST_CHECK enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing,
@@ -46,8 +48,15 @@ ATL_MUST_CHECK enum atl_code chain_format(int fd, uint64_t size_bytes, const cha
 /* Runs qemu-img with these words, in which "" stands for the layer `top` and those below it. */
 ATL_MUST_CHECK enum atl_code chain_run(struct chain *chain, size_t top, const char *const *words,
                                        atomic_uint *progress, struct atl_error *err);
-/* Opens a layer again, for writing. */
-ATL_MUST_CHECK enum atl_code chain_make_writable(struct chain_link *link, struct atl_error *err);
+/* Opens a layer for writing, in place of its descriptor. */
+ATL_MUST_CHECK enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link,
+                                                 struct atl_error *err);
+/* The part of prepare() and of open_source() that concerns the layers of an image. */
+ATL_MUST_CHECK enum atl_code chain_prepare_layers(struct chain *chain,
+                                                  struct storage_preparation *preparation,
+                                                  struct atl_error *err);
+ATL_MUST_CHECK enum atl_code chain_open_layers(struct chain *chain, const char *snapshot,
+                                               struct storage_source *source, struct atl_error *err);
 
 /* --- chain_snapshot.c; driver.h describes these --- */
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "drivers/chain.h"
+#include "drivers/dir.h"
 #include "drivers/group.h"
 #include "transfer/run.h"
 #include "transfer/zeros.h"
@@ -13,6 +14,11 @@ enum { COPY_MAX_BYTES = 128 << 20, NAME_TRIES = 8, HEAD_BYTES = 4096 };
 static bool is_image(const struct storage_snapshot *snapshot)
 {
     return snapshot->volume->format == STORAGE_QCOW2;
+}
+
+static const struct storage_driver *driver_of(const struct chain *chain)
+{
+    return chain->has_files ? &storage_driver_dir : &storage_driver_device;
 }
 
 /* A node that has failed may have left the draft of a layer with the next number. */
@@ -31,7 +37,7 @@ static enum atl_code reserve_layer(const struct storage_snapshot *snapshot, cons
             return atl_fail(err, ATL_E_INVALID, NULL,
                             "the names of the volume and the snapshot are too long");
         const struct storage_plan plan = {.volume = layer.device, .size_bytes = size_bytes};
-        code = device_reserve(snapshot->storage, &plan, ret_slot, &cause);
+        code = driver_of(chain)->reserve(snapshot->storage, &plan, ret_slot, &cause);
     }
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
 }
@@ -48,8 +54,8 @@ static enum atl_code add_layer(const struct storage_snapshot *snapshot, struct c
     if (code == ATL_OK)
         code = chain_format(slot.fd, top->image_bytes, top->layer.device.file, err);
     if (code == ATL_OK)
-        code = device_commit(snapshot->storage, &slot, err);
-    device_discard(snapshot->storage, &slot);
+        code = driver_of(chain)->commit(snapshot->storage, &slot, err);
+    driver_of(chain)->discard(snapshot->storage, &slot);
     return code;
 }
 
@@ -86,14 +92,7 @@ static enum atl_code add_copy(const struct storage_snapshot *snapshot, const str
 static enum atl_code copy_between(struct chain *chain, size_t from, size_t to, struct atl_error *err)
 {
     struct chain_link *target = &chain->links[to];
-    const struct storage_hold hold = {.is_brief = true};
-    Atoll__Storage__V1__WorkerReply *reply = NULL;
-    enum atl_code code =
-        storage_holders_add(chain->storage, &target->layer.device, &hold, &chain->arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
-    target->path = reply->path;
-    code = chain_make_writable(target, err);
+    const enum atl_code code = chain_make_writable(chain, target, err);
     return code == ATL_OK ? copy_device(chain, from, target->fd, err) : code;
 }
 
@@ -139,12 +138,24 @@ enum atl_code chain_find_snapshot(const struct storage_snapshot *snapshot, struc
     return find_target(snapshot, &chain, &at, err);
 }
 
+/* qemu-img truncates a file first, so a new file replaces the layer. */
+static enum atl_code replace_file(const struct chain *chain, const struct chain_link *layer,
+                                  const struct chain_link *below, struct atl_error *err)
+{
+    struct storage_slot slot = {.fd = -1};
+    enum atl_code code = dir_begin_successor(chain->storage, &layer->layer.device, &slot, err);
+    if (code == ATL_OK)
+        code = chain_format(slot.fd, below->image_bytes, below->layer.device.file, err);
+    if (code == ATL_OK)
+        code = dir_commit(chain->storage, &slot, err);
+    dir_discard(chain->storage, &slot);
+    return code;
+}
+
 /* It does not read the snapshot's layer, which an interrupted rollback may have left half written. */
 enum atl_code chain_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    const struct storage_hold hold = {.is_brief = true};
-    Atoll__Storage__V1__WorkerReply *reply = NULL;
     size_t at = 0;
     enum atl_code code = find_target(snapshot, &chain, &at, err);
     if (code == ATL_OK)
@@ -153,13 +164,12 @@ enum atl_code chain_roll_back(const struct storage_snapshot *snapshot, struct at
         return code == ATL_OK ? copy_between(&chain, at, 0, err) : code;
     struct chain_link *layer = &chain.links[at];
     code = chain_open(&chain, at, true, err);
-    if (code == ATL_OK)
-        code = storage_holders_add(chain.storage, &layer->layer.device, &hold, &chain.arena, &reply, err);
     if (code != ATL_OK)
         return code;
-    layer->path = reply->path;
-    code = chain_make_writable(layer, err);
     const struct chain_link *below = &chain.links[chain_top(&chain, at)];
+    if (chain.has_files)
+        return replace_file(&chain, layer, below, err);
+    code = chain_make_writable(&chain, layer, err);
     return code == ATL_OK ? chain_format(layer->fd, below->image_bytes, below->layer.device.file, err) : code;
 }
 
@@ -179,7 +189,7 @@ static enum atl_code bypass_layer(struct chain *chain, size_t at, struct atl_err
                                 chain->links[chain_top(chain, at)].layer.device.file,
                                 "/proc/self/fd/3",
                                 NULL};
-    enum atl_code code = chain_make_writable(link, err);
+    enum atl_code code = chain_make_writable(chain, link, err);
     if (code == ATL_OK && above < chain->count)
         code = storage_run(&(const struct storage_run){.argv = argv, .fds = &link->fd, .fd_count = 1}, err);
     else if (code == ATL_OK)
@@ -189,16 +199,16 @@ static enum atl_code bypass_layer(struct chain *chain, size_t at, struct atl_err
     return code;
 }
 
-/* The deactivation proves that no guest has the chain open. QEMU's locks do not cross its namespace. */
+/* The deactivation proves that no guest has the devices open. QEMU's locks do the same for files. */
 static enum atl_code merge_layer(struct chain *chain, size_t at, atomic_uint *progress, struct atl_error *err)
 {
     enum atl_code code = chain_evict(chain, err);
     if (code == ATL_OK)
         code = chain_open(chain, chain->count, false, err);
     if (code == ATL_OK)
-        code = chain_make_writable(&chain->links[at], err);
+        code = chain_make_writable(chain, &chain->links[at], err);
     if (code == ATL_OK)
-        code = chain_make_writable(&chain->links[chain_top(chain, at)], err);
+        code = chain_make_writable(chain, &chain->links[chain_top(chain, at)], err);
     if (code == ATL_OK)
         code = chain_run(chain, at, (const char *const[]){"commit", "-p", "-d", "", NULL}, progress, err);
     return code == ATL_OK ? bypass_layer(chain, at, err) : code;
@@ -222,5 +232,6 @@ enum atl_code chain_delete_snapshot(const struct storage_snapshot *snapshot, str
     if (code != ATL_OK)
         return code;
     storage_close_fd(&chain.links[at].fd);
-    return storage_group_remove(snapshot->storage, &chain.links[at].layer.device, &existed, err);
+    return (chain.has_files ? dir_remove : storage_group_remove)(
+        snapshot->storage, &chain.links[at].layer.device, &existed, err);
 }

@@ -1,7 +1,6 @@
-/* The operations on whole volumes that may have layers; see chain.h. */
+/* The operations on whole devices that may have layers; see chain.h. */
 #include <string.h>
 
-#include "atoll/storage/v1/volume.msg.h"
 #include "drivers/chain.h"
 #include "drivers/group.h"
 
@@ -83,28 +82,10 @@ static enum atl_code chain_prepare(const struct storage_definition *storage,
                                    struct storage_preparation *preparation, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    struct atl_arena *arena = preparation->arena;
-    const struct storage_hold hold = {.pid = preparation->holder_pid};
     if (!is_image(volume))
         return device->prepare(storage, volume, preparation, err);
-    if (preparation->snapshot != NULL)
-        return atl_fail(err, ATL_E_INVALID, "snapshot", "a snapshot of '%s' is not a device", volume->name);
-    enum atl_code code = chain_read(storage, volume, &chain, err);
-    if (code == ATL_OK)
-        code = chain_open(&chain, chain.count, false, err);
-    preparation->layers = atl_arena_array(arena, Atoll__Storage__V1__VolumeLayer *, chain.count + 1);
-    for (size_t i = 0; code == ATL_OK && i < chain.count; i++) {
-        const struct chain_link *link = &chain.links[i];
-        if (!link->is_used)
-            continue;
-        Atoll__Storage__V1__VolumeLayer *layer = pb_storage_volume_layer_new(arena);
-        pb_storage_volume_layer_copy_path(layer, arena, link->path);
-        pb_storage_volume_layer_copy_snapshot(layer, arena, i > 0 ? link->layer.snapshot : NULL);
-        preparation->layers[preparation->layer_count++] = layer;
-        preparation->path = layer->path;
-        code = storage_holders_keep(&link->layer.device, &hold, err);
-    }
-    return code;
+    const enum atl_code code = chain_read(storage, volume, &chain, err);
+    return code == ATL_OK ? chain_prepare_layers(&chain, preparation, err) : code;
 }
 
 static enum atl_code chain_release(const struct storage_definition *storage,
@@ -122,27 +103,15 @@ static enum atl_code chain_open_source(const struct storage_definition *storage,
     CHAIN_AT_EXIT struct chain chain = {0};
     if (!has_layers(storage, volume) || (!is_image(volume) && snapshot == NULL))
         return device->open_source(storage, volume, snapshot, source, err);
-    enum atl_code code = chain_read(storage, volume, &chain, err);
+    const enum atl_code code = chain_read(storage, volume, &chain, err);
     if (code != ATL_OK)
         return code;
-    const size_t count = snapshot != NULL ? chain_find(&chain, snapshot) : chain.count;
-    if (count == 0)
+    if (is_image(volume))
+        return chain_open_layers(&chain, snapshot, source, err);
+    const size_t at = chain_find(&chain, snapshot);
+    if (at == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", volume->name, snapshot);
-    if (!is_image(volume))
-        return storage_holders_open(storage, &chain.links[count].layer.device, NULL, &source->fd, err);
-    code = chain_open(&chain, count, false, err);
-    const size_t top = chain_top(&chain, count);
-    if (code != ATL_OK)
-        return code;
-    if (top > 0 && source->lower_fds == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; clone the VM, or delete them first",
-                        volume->name);
-    for (size_t i = 0; i < top; i++)
-        if (chain.links[i].is_used)
-            source->lower_fds[source->lower_count++] = ATL_STEAL_FD(chain.links[i].fd);
-    source->fd = ATL_STEAL_FD(chain.links[top].fd);
-    source->image_bytes = chain.links[top].image_bytes;
-    return ATL_OK;
+    return storage_holders_open(storage, &chain.links[at].layer.device, NULL, &source->fd, err);
 }
 
 static enum atl_code chain_open_volume(const struct storage_definition *storage,
@@ -279,7 +248,7 @@ static enum atl_code chain_grow(const struct storage_definition *storage, const 
     }
     const char *const words[] = {"resize", "-q", "", atl_arena_format(&chain.arena, "%" PRIu64, *ret_size),
                                  NULL};
-    code = chain_make_writable(&chain.links[top], err);
+    code = chain_make_writable(&chain, &chain.links[top], err);
     return code == ATL_OK ? chain_run(&chain, top, words, NULL, err) : code;
 }
 

@@ -89,6 +89,10 @@ enum atl_code dir_alloc(const struct storage_definition *storage, const struct s
                         struct atl_error *err);
 enum atl_code dir_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
                           struct storage_slot *ret_slot, struct atl_error *err);
+/* Opens a temporary file next to a volume, which dir_commit() then replaces. */
+enum atl_code dir_begin_successor(const struct storage_definition *storage,
+                                  const struct storage_volume *volume, struct storage_slot *ret_slot,
+                                  struct atl_error *err);
 enum atl_code dir_fill(const struct storage_definition *storage, const struct storage_slot *slot,
                        uint64_t size_bytes, const struct storage_fs_options *fs,
                        const struct storage_folder_copy *control, struct atl_error *err);

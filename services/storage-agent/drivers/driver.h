@@ -52,7 +52,8 @@ struct storage_info {
     char encrypted[96]; /* fingerprint of the key, or "1" */
     char verified[16];  /* "ok" or "failed" */
     char verify_upid[256];
-    char path[256]; /* of a device; empty: see locate() */
+    char path[512]; /* of a device, or of the highest layer; empty: see locate() */
+    bool is_chain;  /* an image in a folder that has or would get layers, although locate() says "internal" */
 };
 
 /* A volume being created. Its name is reserved, but its data becomes visible only with the commit. */
@@ -290,6 +291,7 @@ void storage_driver_set_folders(const char *run_dir, const char *state_dir);
 const char *storage_driver_run_dir(void);
 const char *storage_driver_state_dir(void);
 
-extern const struct storage_driver storage_driver_dir;
+extern const struct storage_driver storage_driver_dir; /* it sees only the lowest layer of a chain */
+const struct storage_driver *storage_driver_dir_with_chains(void);
 
 #endif

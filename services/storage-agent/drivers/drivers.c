@@ -38,7 +38,7 @@ const struct storage_driver *storage_driver_find(const char *type)
         return storage_driver_btrfs();
     if (known->access != STORAGE_DIRECT)
         return known->access == STORAGE_MOUNTED ? storage_driver_mounted() : &storage_driver_device;
-    return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : &storage_driver_dir;
+    return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : storage_driver_dir_with_chains();
 }
 
 enum atl_code storage_driver_require(const struct storage_definition *storage,

@@ -36,7 +36,7 @@ static struct storage_driver driver;
 
 static void make_driver(void)
 {
-    driver = storage_driver_dir;
+    driver = *storage_driver_dir_with_chains();
     driver.replicas = NULL;
     driver.set_up = storage_driver_dir.activate;
     driver.activate = mounted_activate;

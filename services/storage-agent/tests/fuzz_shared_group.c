@@ -16,6 +16,8 @@ static void check_device(const char *device)
     const bool are_named = storage_volume_of_plain("vm-100-disk-1", &volume) &&
                            storage_volume_of_plain("vm-100-disk-1.qcow2", &other);
     atl_assert(are_named);
+    if (strchr(device, '@') != NULL)
+        atl_assert(storage_volume_of_file(STORAGE_IMAGES, 100, "vm-100-disk-1.qcow2", &volume));
     if (!storage_layer_read(&volume, device, &layer))
         return;
     atl_assert(strcmp(layer.device.file, device) == 0);

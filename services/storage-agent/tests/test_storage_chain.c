@@ -39,6 +39,26 @@ static void a_layer_is_read_as_it_was_named(void **state)
     assert_string_equal(found.device.file, named.device.file);
 }
 
+static void a_layer_in_a_folder_is_no_volume(void **state)
+{
+    (void)state;
+    struct storage_volume volume;
+    struct storage_volume other;
+    struct storage_layer named;
+    struct storage_layer found;
+    assert_true(storage_volume_of_file(STORAGE_IMAGES, 100, "vm-100-disk-1.qcow2", &volume));
+    assert_true(storage_volume_of_file(STORAGE_IMAGES, 100, "vm-100-disk-10.qcow2", &other));
+    assert_true(storage_layer_name(&volume, 2, "monday", &named));
+    assert_string_equal(named.device.file, "vm-100-disk-1.qcow2@layer-2.monday.qcow2");
+    assert_true(storage_layer_read(&volume, named.device.file, &found));
+    assert_int_equal(found.number, 2);
+    assert_string_equal(found.snapshot, "monday");
+    assert_false(storage_layer_read(&other, named.device.file, &found));
+    assert_false(storage_layer_read(&volume, "layer-2.monday.vm-100-disk-1.qcow2", &found));
+    assert_false(storage_layer_read(&volume, "vm-100-disk-1.qcow2@layer-2.draft", &found));
+    assert_false(storage_volume_of_file(STORAGE_IMAGES, 100, named.device.file, &other));
+}
+
 static void the_volume_is_its_own_lowest_layer(void **state)
 {
     (void)state;
@@ -144,6 +164,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_lvm_and_plugins_have_chains),
         cmocka_unit_test(a_layer_is_read_as_it_was_named),
+        cmocka_unit_test(a_layer_in_a_folder_is_no_volume),
         cmocka_unit_test(the_volume_is_its_own_lowest_layer),
         cmocka_unit_test(other_devices_are_not_layers),
         cmocka_unit_test(a_long_name_is_refused_and_never_cut),

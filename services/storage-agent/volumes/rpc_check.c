@@ -29,6 +29,10 @@ static enum atl_code inspect_volume(struct storage_job *job, const char *volid, 
         return atl_fail(&job->err, ATL_E_ABSENT, NULL, "the name is invalid");
     if (storage_manages(job->storage, &job->volume)) /* it has no other format */
         return job->driver->inspect(job->storage, &job->volume, &(struct storage_info){0}, &job->err);
+    struct storage_info info = {0};
+    if (job->volume.format == STORAGE_QCOW2 &&
+        job->driver->inspect(job->storage, &job->volume, &info, NULL) == ATL_OK && info.path[0] != '\0')
+        return ATL_OK; /* the first sector may be in any of its layers */
     code = job->driver->open(job->storage, &job->volume, &fd, &job->err);
     if (code == ATL_E_ABSENT)
         return atl_fail(&job->err, code, NULL, "the storage has no such volume");

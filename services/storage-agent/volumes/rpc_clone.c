@@ -125,6 +125,8 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
         folder_copy.total_bytes = op->used_bytes;
     if (source->base_fd >= 0)
         folder_copy.total_bytes += storage_folder_copy_measure(source->base_fd);
+    for (size_t i = 0; !op->volume.is_plain && i < source->lower_count; i++)
+        folder_copy.total_bytes += storage_folder_copy_measure(source->lower_fds[i]);
     bool is_verbatim =
         format == copy->slot.volume.format && (format == STORAGE_RAW || format == STORAGE_SUBVOL);
     enum atl_code code = copy->driver->check_copy(copy->storage, is_verbatim ? source->fd : -1,

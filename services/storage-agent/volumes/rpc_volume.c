@@ -24,8 +24,9 @@ static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
         storage_driver_find(storage->type_name)->locate(storage, volume, arena);
     pb_storage_volume_info_copy_path(out, arena, info->path[0] != '\0' ? info->path : location.path);
     pb_storage_volume_info_copy_kind(out, arena, location.kind);
-    pb_storage_volume_info_copy_snapshots(
-        out, arena, container && location.snapshots_need_vm ? NULL : location.snapshots);
+    const char *snapshots = info->is_chain ? "chain" : location.snapshots;
+    pb_storage_volume_info_copy_snapshots(out, arena,
+                                          container && location.snapshots_need_vm ? NULL : snapshots);
     pb_storage_volume_info_set_linkable(out, location.linkable);
     pb_storage_volume_info_set_grows_outside(out, location.grows_outside);
     pb_storage_volume_info_set_freezes(out, location.freezes);

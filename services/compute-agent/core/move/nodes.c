@@ -32,6 +32,7 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
             .nodes = config != NULL ? config->nodes : NULL,
             .stream = atl_storage_type_stream(entry->type),
             .has_devices = atl_storage_type_has_devices(entry->type),
+            .has_chains = config != NULL && config->snapshot_as_volume_chain,
             .shared = atl_storage_type_is_shared(entry->type) ||
                       (config != NULL && config->has_shared && config->shared),
             .disabled = config != NULL && config->has_disable && config->disable};
@@ -57,10 +58,11 @@ bool compute_move_shared(const struct compute_move_storage_config *storages, siz
 }
 
 bool compute_move_keeps_snapshots(const struct compute_move_storage_config *storages, size_t count,
-                                  const char *storage)
+                                  const struct compute_move_volume *volume)
 {
-    const struct compute_move_storage_config *found = find_storage(storages, count, storage);
-    return found != NULL && found->has_devices;
+    const struct compute_move_storage_config *found = find_storage(storages, count, volume->storage);
+    const bool is_qcow2 = volume->format != NULL && strcmp(volume->format, "qcow2") == 0;
+    return found != NULL && (found->has_devices || (found->has_chains && is_qcow2));
 }
 
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,

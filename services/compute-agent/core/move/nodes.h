@@ -9,6 +9,7 @@ struct compute_move_storage_config {
     const char *nodes;  /* list, or NULL: all */
     const char *stream; /* may be NULL */
     bool has_devices;
+    bool has_chains;
     bool shared;
     bool disabled;
 };
@@ -24,7 +25,7 @@ bool compute_move_shared(const struct compute_move_storage_config *storages, siz
 
 /* True if the storage keeps the snapshots of its volumes outside them. */
 bool compute_move_keeps_snapshots(const struct compute_move_storage_config *storages, size_t count,
-                                  const char *storage);
+                                  const struct compute_move_volume *volume);
 
 /* Returns the stream of a volume on a node with the same storage, or NULL. */
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,

@@ -24,12 +24,18 @@ static const char *target_of(const char *disk, struct atl_arena *arena)
     return atl_arena_strndup(arena, at, strcspn(at, "'"));
 }
 
+bool compute_domain_has_qcow2(const char *xml)
+{
+    return strstr(xml, " type='qcow2'") != NULL;
+}
+
 bool compute_domain_has_layers(const char *xml)
 {
     static const char block[] = "<disk type='block'";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (const char *disk = NULL; (disk = next_disk(&xml, &arena)) != NULL;)
-        if (strncmp(disk, block, strlen(block)) == 0 && strstr(disk, " type='qcow2'") != NULL)
+        if (compute_domain_has_qcow2(disk) &&
+            (strncmp(disk, block, strlen(block)) == 0 || strstr(disk, "@layer-") != NULL))
             return true;
     return false;
 }
@@ -43,7 +49,8 @@ const char *compute_domain_target_of(const char *xml, const char *path, struct a
     return NULL;
 }
 
-const char *compute_layer_xml(const char *xml, const char *target, const char *path, struct atl_arena *arena)
+const char *compute_layer_xml(const char *xml, const char *target, const struct compute_volume *layer,
+                              struct atl_arena *arena)
 {
     COMPUTE_XML_AT_EXIT struct compute_xml out = {0};
     compute_xml_begin(&out, "domainsnapshot");
@@ -55,9 +62,9 @@ const char *compute_layer_xml(const char *xml, const char *target, const char *p
         compute_xml_attr(&out, "name", name);
         compute_xml_attr(&out, "snapshot", is_chosen ? "external" : "no");
         if (is_chosen) {
-            compute_xml_attr(&out, "type", "block");
+            compute_xml_attr(&out, "type", compute_disk_source_type(layer));
             compute_xml_empty(&out, "driver", "type", "qcow2", NULL);
-            compute_xml_empty(&out, "source", "dev", path, NULL);
+            compute_disk_source_write(layer, layer->shared, &out);
         }
         compute_xml_end(&out);
     }
