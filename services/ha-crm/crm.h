@@ -11,6 +11,7 @@
 #include "atoll/cluster/v1/cluster.pb-c.h"
 #include "atoll/ha/v1/state.pb-c.h"
 #include "core/config.h"
+#include "core/disks.h"
 #include "ha/save.h"
 #include "pure/ties.h"
 #include "service/cluster.h"
@@ -148,12 +149,11 @@ const struct crm_location *crm_locations_find(const struct crm_locations *places
 /* Returns the configuration of a sid such as "vm:100" on that node, or NULL. */
 const struct atl_file *crm_guest_file(const struct crm *crm, const char *sid, const char *node,
                                       struct atl_arena *arena);
-/*
- * Fills in guest->disks_on and guest->disk_node for a sid such as "vm:100". guest->node must be set. With
- * uses_reports, it leaves out the nodes where a storage is inactive.
- */
-void crm_disks(const struct crm *crm, const char *sid, bool uses_reports, struct atl_arena *arena,
-               Atoll__Ha__V1__GuestView *guest);
+/* With uses_reports, a storage does not count on the nodes where it is inactive. */
+struct crm_storages crm_read_storages(const struct crm *crm, bool uses_reports, struct atl_arena *arena);
+/* Fills in guest->disks_on and guest->disk_node for a sid such as "vm:100". guest->node must be set. */
+void crm_disks(const struct crm *crm, const struct crm_storages *storages, const char *sid,
+               struct atl_arena *arena, Atoll__Ha__V1__GuestView *guest);
 /* Says what a replicated guest lost in its last failover, or returns NULL. */
 const char *crm_describe_failover(const struct crm *crm, const char *sid, struct atl_arena *arena);
 /* Looks up one guest. Returns "vm" or "ct" and its node; NULL: no such guest. */

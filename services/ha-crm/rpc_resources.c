@@ -144,7 +144,8 @@ static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, c
 {
     Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
     guest.node = atl_arena_strdup(arena, node);
-    crm_disks(crm, sid, false, arena, &guest);
+    const struct crm_storages storages = crm_read_storages(crm, false, arena);
+    crm_disks(crm, &storages, sid, arena, &guest);
     if (guest.disks_on == NULL || guest.n_disk_node > 1)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, "local-disks",

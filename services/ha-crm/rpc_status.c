@@ -22,6 +22,7 @@ struct show_op {
     struct atl_buf json;
     struct crm_locations locations;
     struct atl_ties ties;
+    struct crm_storages storages;
 };
 
 static Atoll__Ha__V1__CurrentRow *add_row(struct show_op *show_op, const char *type, const char *id,
@@ -156,7 +157,7 @@ static char *why_no_failover(const struct show_op *show_op, const char *sid, con
     if (show_op->crm->members.count < 2)
         return NULL;
     guest.node = atl_arena_strdup(&arena, node);
-    crm_disks(show_op->crm, sid, crm_has_recent_load(show_op->crm), &arena, &guest);
+    crm_disks(show_op->crm, &show_op->storages, sid, &arena, &guest);
     if (guest.disks_cause != NULL)
         return atl_arena_strdup(show_op->arena, guest.disks_cause);
     const char *config = atl_tree_cache_plain(crm_guest_file(show_op->crm, sid, node, &arena));
@@ -218,6 +219,7 @@ static void add_resources(struct show_op *show_op)
     Atoll__Ha__V1__Resource **all = crm_resources(&config, &count);
     show_op->locations = crm_locations_read(show_op->crm, show_op->arena);
     show_op->ties = atl_tree_cache_ties(show_op->crm->tree_cache, true, show_op->arena);
+    show_op->storages = crm_read_storages(show_op->crm, crm_has_recent_load(show_op->crm), show_op->arena);
     for (size_t i = 0; i < count; i++)
         add_resource(show_op, all[i]);
 }

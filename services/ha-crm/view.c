@@ -333,11 +333,9 @@ static void add_request(const char *path, const struct atl_file *file, void *use
     pb_ha_manager_view_add_request(view, view_op->arena, &view_op->request_capacity, request);
 }
 
-static void read_storages(struct view_op *view_op)
+static void list_members(struct view_op *view_op)
 {
-    const struct atl_file *file = atl_tree_cache_get(view_op->crm->tree_cache, "storage.cfg");
     const struct crm_members *members = &view_op->crm->members;
-    view_op->storages = crm_storages_read(atl_tree_cache_plain(file), view_op->arena);
     view_op->members = atl_arena_array(view_op->arena, const char *, members->count + 1);
     for (; view_op->member_count < members->count; view_op->member_count++)
         view_op->members[view_op->member_count] = members->nodes[view_op->member_count];
@@ -359,26 +357,27 @@ static bool is_online(const struct crm_members *members, const char *node)
     return false;
 }
 
-static void add_storage_reports(struct view_op *view_op)
+struct crm_storages crm_read_storages(const struct crm *crm, bool uses_reports, struct atl_arena *arena)
 {
-    const Atoll__Cluster__V1__ListResourcesReply *rows = view_op->crm->load.rows;
+    const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, "storage.cfg");
+    struct crm_storages storages = crm_storages_read(atl_tree_cache_plain(file), arena);
+    const Atoll__Cluster__V1__ListResourcesReply *rows = uses_reports ? crm->load.rows : NULL;
     for (size_t i = 0; rows != NULL && i < rows->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = rows->entry[i];
         if (row->storage != NULL && row->status != NULL && row->node != NULL &&
-            is_online(&view_op->crm->members, row->node))
-            crm_storages_report(&view_op->storages, row->storage, row->node,
-                                strcmp(row->status, "available") == 0, view_op->arena);
+            is_online(&crm->members, row->node))
+            crm_storages_report(&storages, row->storage, row->node, strcmp(row->status, "available") == 0,
+                                arena);
     }
+    return storages;
 }
 
-void crm_disks(const struct crm *crm, const char *sid, bool uses_reports, struct atl_arena *arena,
-               Atoll__Ha__V1__GuestView *guest)
+void crm_disks(const struct crm *crm, const struct crm_storages *storages, const char *sid,
+               struct atl_arena *arena, Atoll__Ha__V1__GuestView *guest)
 {
-    struct view_op view_op = {.crm = crm, .arena = arena};
+    struct view_op view_op = {.crm = crm, .arena = arena, .storages = *storages};
     const struct atl_file *file = crm_guest_file(crm, sid, guest->node, arena);
-    read_storages(&view_op);
-    if (uses_reports)
-        add_storage_reports(&view_op);
+    list_members(&view_op);
     read_replicas(&view_op, (uint32_t)strtoul(sid + 3, NULL, 10));
     if (file == NULL)
         return;
@@ -396,8 +395,8 @@ const char *crm_describe_failover(const struct crm *crm, const char *sid, struct
 
 static void add_guests(struct view_op *view_op)
 {
-    read_storages(view_op);
-    add_storage_reports(view_op);
+    list_members(view_op);
+    view_op->storages = crm_read_storages(view_op->crm, true, view_op->arena);
     Atoll__Ha__V1__ManagerView *view = view_op->view;
     atl_tree_cache_each(view_op->crm->tree_cache, "nodes/", add_guest, view_op);
     if (view->n_guest > 0)
