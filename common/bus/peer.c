@@ -93,10 +93,13 @@ void atl_bus_peer_queue(struct atl_bus_peer *peer, struct atl_call *call)
 
 /*
  * True if the call should stop waiting for a connection. It waits for a restarting service, but only briefly
- * for a silent node or when another instance can serve it.
+ * for a silent node or when another instance can serve it. A local service that has accepted the connection
+ * is only slow, so the call's deadline applies.
  */
 static bool waited_enough(const struct atl_bus_peer *peer, const struct atl_call *call, atl_ns now)
 {
+    if (peer->node == NULL && !call->any && peer->accepted && !peer->connected)
+        return false;
     if (now >= call->grace_end)
         return true;
     if (peer->connected || (peer->node == NULL && !call->any))
