@@ -19,7 +19,7 @@
 #include "io/loop_device.h"
 #include "io/process.h"
 
-enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB, RESERVE_MAX_BYTES = 1 << 30 };
+enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB };
 
 /* --- the storage --- */
 
@@ -76,27 +76,12 @@ enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t si
     return code;
 }
 
-uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes)
-{
-    const uint64_t reserve = total_bytes / 100 < RESERVE_MAX_BYTES ? total_bytes / 100 : RESERVE_MAX_BYTES;
-    return avail_bytes > reserve ? avail_bytes - reserve : 0;
-}
-
 bool compute_scratch_fills_storage(struct compute_scratch *scratch)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
-    const ProtobufCMessage *output = NULL;
     if (scratch->storage == NULL || atl_clock_monotonic() - scratch->checked_at < ATL_SECOND)
         return false;
     scratch->checked_at = atl_clock_monotonic();
-    pb_storage_check_request_set_storage(&request, scratch->storage);
-    if (atl_task_call(scratch->guest->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, ATL_SECOND,
-                      &arena, &output, NULL) != ATL_OK)
-        return false;
-    const Atoll__Storage__V1__CheckReply *status = (const void *)output;
-    return (status->thin || !scratch->is_device) && status->has_avail_bytes &&
-           compute_scratch_room(status->avail_bytes, status->total_bytes) == 0;
+    return compute_scratch_lacks_room(scratch->guest, scratch->storage, scratch->is_device);
 }
 
 void compute_scratch_free_volume(struct compute_guest_task *guest, const char *volid)

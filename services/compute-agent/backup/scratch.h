@@ -40,9 +40,7 @@ ATL_MUST_CHECK enum atl_code compute_scratch_open(struct compute_scratch *scratc
 ATL_MUST_CHECK enum atl_code compute_scratch_create_file(const struct compute_scratch *scratch,
                                                          uint64_t size_bytes, int *ret_fd,
                                                          struct atl_error *err);
-/* Returns the free bytes that scratch space may take. Guests' thin disks may share the space. */
-uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes);
-/* True if a thin storage has no such room. It asks the storage at most once a second. */
+/* Calls compute_scratch_lacks_room() at most once a second. */
 bool compute_scratch_fills_storage(struct compute_scratch *scratch);
 
 /* volid may be NULL. If the volume is still open, storage-agent removes it later. */

@@ -8,7 +8,7 @@
 #include "io/wait.h"
 #include "pure/replica_record.h"
 
-enum { WAIT_MS = 500, STOP_TRIES = 600 };
+enum { WAIT_MS = 500, STOP_TRIES = 600, RESERVE_MAX_BYTES = 1 << 30 };
 
 static enum atl_code call_to_the_end(struct compute_guest_task *guest, const struct atl_rpc *rpc,
                                      const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
@@ -138,6 +138,26 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
     if (code == ATL_OK)
         *ret_info = (const void *)output;
     return code;
+}
+
+uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes)
+{
+    const uint64_t reserve = total_bytes / 100 < RESERVE_MAX_BYTES ? total_bytes / 100 : RESERVE_MAX_BYTES;
+    return avail_bytes > reserve ? avail_bytes - reserve : 0;
+}
+
+bool compute_scratch_lacks_room(struct compute_guest_task *guest, const char *storage, bool is_device)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_check_request_set_storage(&request, storage);
+    if (atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, ATL_SECOND, &arena,
+                      &output, NULL) != ATL_OK)
+        return false;
+    const Atoll__Storage__V1__CheckReply *status = (const void *)output;
+    return (status->thin || !is_device) && status->has_avail_bytes &&
+           compute_scratch_room(status->avail_bytes, status->total_bytes) == 0;
 }
 
 enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, const char *storage,

@@ -47,6 +47,10 @@ ATL_MUST_CHECK enum atl_code compute_guest_check_storage(struct compute_guest_ta
                                                          const char *storage, const char *node,
                                                          const Atoll__Storage__V1__CheckReply **ret_status,
                                                          struct atl_error *err);
+/* Returns the free bytes that scratch space may take. Guests' thin disks may share the space. */
+uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes);
+/* True if the storage has no such room. A thick device has its space already. Waits at most a second. */
+bool compute_scratch_lacks_room(struct compute_guest_task *guest, const char *storage, bool is_device);
 /* Lists the volumes with the guest's id. */
 ATL_MUST_CHECK enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
                                                         const Atoll__Storage__V1__ListOfGuestReply **ret_list,

@@ -127,9 +127,9 @@ static enum atl_code fail_job(const struct jobs *jobs, struct atl_error *err)
 static enum atl_code wait_for_jobs(struct capture *capture, size_t expected, struct atl_error *err)
 {
     for (struct jobs jobs = {0};; atl_task_pause(capture->worker->task, poll_period)) {
-        if (atl_task_stopped(capture->worker->task))
-            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-        enum atl_code code = visit_jobs(capture, NULL, &jobs, err);
+        enum atl_code code = compute_replica_check_copy(capture->sync, err);
+        if (code == ATL_OK)
+            code = visit_jobs(capture, NULL, &jobs, err);
         if (code != ATL_OK)
             return code;
         if (jobs.count != expected)

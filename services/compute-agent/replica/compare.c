@@ -108,8 +108,9 @@ enum atl_code compute_replica_comparison_pass(struct compute_replica_comparison 
     atl_block_reader_init(&reader, fd, comparison->block_bytes);
     for (size_t i = 0; i < comparison->block_count; i++) {
         struct atl_block_digest digest;
-        if (i % 64 == 0 && atl_task_stopped(comparison->sync->guest->task))
-            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+        const enum atl_code code = i % 64 == 0 ? compute_replica_check_copy(comparison->sync, err) : ATL_OK;
+        if (code != ATL_OK)
+            return code;
         if (!atl_block_read(&reader, i, &digest))
             return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", comparison->disk->volid,
                             strerror(errno));

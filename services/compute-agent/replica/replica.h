@@ -120,12 +120,16 @@ struct compute_replica_sync {
     int64_t time;        /* of the capture */
     uint64_t sent_bytes; /* size of the staged images and the streams */
     bool postponed;      /* the error is not a failure */
+    atl_ns room_checked_at;
 };
 
 /* sync.c: brings the replica on the target up to date. The caller holds the run lock. */
 ATL_MUST_CHECK enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl_error *err);
 /* sync.c: locks the guest, and fills sync->disks. */
 ATL_MUST_CHECK enum atl_code compute_replica_lock_disks(struct compute_replica_sync *sync,
+                                                        struct atl_error *err);
+/* sync.c: for each turn of a long copy. Errors: ATL_E_CANCELLED; ATL_E_LIMIT a thin pool is nearly full. */
+ATL_MUST_CHECK enum atl_code compute_replica_check_copy(struct compute_replica_sync *sync,
                                                         struct atl_error *err);
 /* sync.c: sets and logs disk->method. */
 void compute_replica_choose_method(const struct compute_replica_sync *sync,

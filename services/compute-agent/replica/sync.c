@@ -217,6 +217,26 @@ static void hold_volumes(struct compute_replica_sync *sync)
     }
 }
 
+/* The guests' disks share the pool, and a full pool would pause them. */
+enum atl_code compute_replica_check_copy(struct compute_replica_sync *sync, struct atl_error *err)
+{
+    if (atl_task_stopped(sync->guest->task))
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    if (atl_clock_monotonic() - sync->room_checked_at < ATL_SECOND)
+        return ATL_OK;
+    for (const struct compute_replica_disk *disk = sync->disks; disk < sync->disks + sync->disk_count;
+         disk++) {
+        if (disk->scratch == NULL)
+            continue;
+        ATL_FREE_AT_EXIT char *storage = atl_strndup(disk->scratch, strcspn(disk->scratch, ":"));
+        if (compute_scratch_lacks_room(sync->guest, storage, true))
+            return atl_fail(err, ATL_E_LIMIT, NULL,
+                            "%s: storage '%s' has no room left for the changed blocks", disk->name, storage);
+    }
+    sync->room_checked_at = atl_clock_monotonic();
+    return ATL_OK;
+}
+
 static void release_volumes(struct compute_replica_sync *sync)
 {
     for (size_t i = 0; i < sync->disk_count; i++) {
