@@ -25,6 +25,7 @@ enum files_operation {
     FILES_COPY,
     FILES_RUN,
     FILES_MOUNT_IMAGE,
+    FILES_MEASURE_FOR_IMAGE,
 };
 
 struct files_pipe {

@@ -206,9 +206,12 @@ static enum atl_code carry_out(struct operation *operation)
         return dir_remove_tree(operation->passed.fds[0], request->name, &operation->error);
     if (request->operation == FILES_MOUNT_IMAGE && count == 1)
         return files_mount_image(operation->passed.fds[0], &operation->fd, &operation->error);
-    if (request->operation == FILES_MEASURE && count == 1) {
-        pb_storage_files_reply_set_bytes(&operation->reply,
-                                         storage_folder_copy_measure(operation->passed.fds[0]));
+    if ((request->operation == FILES_MEASURE || request->operation == FILES_MEASURE_FOR_IMAGE) &&
+        count == 1) {
+        const int fd = operation->passed.fds[0];
+        pb_storage_files_reply_set_bytes(&operation->reply, request->operation == FILES_MEASURE
+                                                                ? storage_folder_copy_measure(fd)
+                                                                : storage_folder_measure_for_image(fd));
         return ATL_OK;
     }
     if (make_call(operation) >= 0)

@@ -192,10 +192,27 @@ enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int f
     return copy_tree(folder_copy, &(struct atl_walk_item){.path = "", .fd = from, .info = st}, to, err);
 }
 
+enum { EXT4_BLOCK = 4096, EXT4_INODE_RATIO = 16384 };
+
 struct measure_op {
     dev_t device;
+    bool is_for_image;
     uint64_t bytes;
+    uint64_t items;
 };
+
+/* A file with fewer blocks than bytes is sparse or compressed. Only its holes tell which. */
+static uint64_t measure_in_ext4(const struct atl_walk_item *item)
+{
+    const struct stat *st = &item->info;
+    const bool is_short = S_ISREG(st->st_mode) && st->st_blocks * 512 < st->st_size;
+    ATL_CLOSE_AT_EXIT int fd = is_short ? atl_walk_open(item) : -1;
+    uint64_t bytes = fd < 0 ? (uint64_t)st->st_size : 0;
+    for (off_t start = 0, end = 0;
+         fd >= 0 && (start = lseek(fd, end, SEEK_DATA)) >= 0 && (end = lseek(fd, start, SEEK_HOLE)) > start;)
+        bytes += (uint64_t)(end - start);
+    return (bytes + EXT4_BLOCK - 1) / EXT4_BLOCK * EXT4_BLOCK;
+}
 
 static enum atl_code measure_item(const struct atl_walk_item *item, void *user,
                                   ATL_UNUSED struct atl_error *err)
@@ -204,10 +221,23 @@ static enum atl_code measure_item(const struct atl_walk_item *item, void *user,
     const struct stat *st = &item->info;
     if (st->st_dev != op->device || st->st_nlink == 0)
         return ATL_OK;
-    op->bytes += (uint64_t)st->st_blocks * 512 / (S_ISDIR(st->st_mode) ? 1 : st->st_nlink);
+    const uint64_t bytes = op->is_for_image ? measure_in_ext4(item) : (uint64_t)st->st_blocks * 512;
+    op->bytes += bytes / (S_ISDIR(st->st_mode) ? 1 : st->st_nlink);
+    op->items++;
     if (S_ISDIR(st->st_mode) && atl_pxar_path_depth(item->path) <= DEPTH_MAX)
         (void)!atl_walk_items(item, measure_item, op, NULL); /* parts that cannot be read do not count */
     return ATL_OK;
+}
+
+static uint64_t measure_folder(int folder, const struct stat *st, bool is_for_image)
+{
+    struct files_call call =
+        files_call_of(is_for_image ? FILES_MEASURE_FOR_IMAGE : FILES_MEASURE, &folder, 1);
+    if (files_need_helper())
+        return files_ask(&call) ? call.reply.bytes : 0;
+    struct measure_op op = {.device = st->st_dev, .is_for_image = is_for_image};
+    (void)measure_item(&(struct atl_walk_item){.path = "", .fd = folder, .info = *st}, &op, NULL);
+    return is_for_image && op.items * EXT4_INODE_RATIO > op.bytes ? op.items * EXT4_INODE_RATIO : op.bytes;
 }
 
 uint64_t storage_folder_copy_measure(int fd)
@@ -215,12 +245,11 @@ uint64_t storage_folder_copy_measure(int fd)
     struct stat st;
     if (fstat(fd, &st) < 0)
         return 0;
-    struct files_call call = files_call_of(FILES_MEASURE, &fd, 1);
-    if (S_ISDIR(st.st_mode) && files_need_helper())
-        return files_ask(&call) ? call.reply.bytes : 0;
-    if (!S_ISDIR(st.st_mode))
-        return (uint64_t)st.st_blocks * 512;
-    struct measure_op op = {.device = st.st_dev};
-    (void)measure_item(&(struct atl_walk_item){.path = "", .fd = fd, .info = st}, &op, NULL);
-    return op.bytes;
+    return S_ISDIR(st.st_mode) ? measure_folder(fd, &st, false) : (uint64_t)st.st_blocks * 512;
+}
+
+uint64_t storage_folder_measure_for_image(int folder)
+{
+    struct stat st;
+    return fstat(folder, &st) == 0 ? measure_folder(folder, &st, true) : 0;
 }

@@ -40,6 +40,9 @@ ATL_MUST_CHECK enum atl_code storage_folder_copy_data(struct storage_folder_copy
 bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole);
 /* Returns the disk space that a file or folder uses. Parts that cannot be read do not count. */
 uint64_t storage_folder_copy_measure(int fd);
+/* Returns the space that a folder needs in ext4, which compresses nothing and has one inode for each 16 KiB.
+ */
+uint64_t storage_folder_measure_for_image(int folder);
 /* Can files from the file system of `from` share their blocks with files in `folder`? */
 bool storage_folder_copy_has_reflinks(int from, int folder);
 

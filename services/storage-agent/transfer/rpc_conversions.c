@@ -39,7 +39,7 @@ static void measure_folder(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
     Atoll__Storage__V1__FolderMeasure *reply = pb_storage_folder_measure_new(&job->arena);
-    pb_storage_folder_measure_set_used_bytes(reply, storage_folder_copy_measure(folder));
+    pb_storage_folder_measure_set_used_bytes(reply, storage_folder_measure_for_image(folder));
     job->output = &reply->base;
 }
 
