@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Storages that storage-worker serves, with real guests and real servers: a strict plugin, RBD, CephFS and GlusterFS."""
+"""Types of storage with real guests and real servers: folders, a strict plugin, RBD, btrfs, CephFS and GlusterFS."""
 import concurrent.futures
 import contextlib
 import hashlib
@@ -82,8 +82,8 @@ def clone_at_once(case: unittest.TestCase, storage: str, count: int = 50) -> Non
     case.assertTrue(moved[:len(data)] == data)
 
 
-class Devices:
-    """Every type with devices passes these."""
+class Disks:
+    """Every type that creates disks passes these."""
     STORAGE = ""
     NAME = "vm-100-{}"
     CLONES = 50
@@ -113,8 +113,8 @@ class Devices:
     def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
         store = self.STORAGE
         env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
-        self.case.assertEqual(volumes(store),
-                              [f"{store}:{self.NAME.format(name)}" for name in ("cloudinit", "disk-0", "disk-1")])
+        names = [self.NAME.format(name) for name in ("cloudinit", "disk-0", "disk-1")]
+        self.case.assertEqual(volumes(store), [f"{store}:{name}".replace("cloudinit.qcow2", "cloudinit.raw") for name in names])
         self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
         do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
         do("put", "qemu", 100, "resize", disk="virtio1", size="64M")
@@ -163,7 +163,49 @@ class Devices:
         clone_at_once(self.case, self.STORAGE, self.CLONES)
 
 
-class Plugin(Devices, unittest.TestCase):
+class Folder(Disks, unittest.TestCase):
+    STORAGE, NAME, SETTINGS = "folder", "100/vm-100-{}.qcow2", {"format": "qcow2"}
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        rest.post("/storage", storage=cls.STORAGE, type="dir", path=f"{env.folder}/{cls.STORAGE}", content="images,rootdir",
+                  **cls.SETTINGS)
+        cls.addClassCleanup(rest.delete, f"/storage/{cls.STORAGE}")
+
+
+class FolderWithChains(Folder):
+    STORAGE, SETTINGS = "chains", {"snapshot-as-volume-chain": "1"}
+
+    def layers(self) -> list[str]:
+        return sorted(path.name for path in Path(env.folder, "chains/images").glob("*/*@layer-*"))
+
+    def test_a_snapshot_keeps_its_kind_when_the_setting_changes(self) -> None:
+        self.addCleanup(rest.put, "/storage/chains", **self.SETTINGS)
+        do("post", "qemu", vmid=100, memory=32, scsi0="chains:0.01")
+        do("post", "qemu", 100, "snapshot", snapname="one")
+        rest.put("/storage/chains", delete="snapshot-as-volume-chain")
+        do("post", "qemu", 100, "snapshot", snapname="two")
+        self.assertEqual(self.layers(), [f"vm-100-disk-0.qcow2@layer-{name}.qcow2" for name in ("1.one", "2.two")])
+        volid, = volumes("chains")
+        self.assertTrue(pvesm("path", volid).stdout.strip().endswith("@layer-2.two.qcow2"))
+        self.assertIn("has snapshots", pvesm("export", volid, "qcow2+size", f"{env.folder}/old.qcow2", check=False).stderr)
+        for name in ("one", "two"):
+            do("delete", "qemu", 100, "snapshot", name)
+        do("post", "qemu", 100, "snapshot", snapname="inside")
+        rest.put("/storage/chains", **self.SETTINGS)
+        do("post", "qemu", 100, "snapshot", snapname="next")
+        do("post", "qemu", 100, "snapshot", "inside", "rollback")
+        self.assertEqual(self.layers(), [])
+
+    def test_a_deleted_vm_leaves_no_layer(self) -> None:
+        do("post", "qemu", vmid=100, memory=32, scsi0="chains:0.01")
+        do("post", "qemu", 100, "snapshot", snapname="one")
+        self.assertEqual(len(self.layers()), 1)
+        do("delete", "qemu", 100)
+        self.assertEqual(self.layers(), [])
+
+
+class Plugin(Disks, unittest.TestCase):
     STORAGE = "strict"
     CLONES = 10  # each of its requests starts Python, and fifty of those can miss the deadline on a busy machine
 
@@ -210,7 +252,7 @@ class Plugin(Devices, unittest.TestCase):
         self.assertEqual(os.listdir(f"{env.folder}/nfs"), [])
 
 
-class Rbd(Devices, unittest.TestCase):
+class Rbd(Disks, unittest.TestCase):
     STORAGE = "ceph"
 
     @classmethod
@@ -258,7 +300,7 @@ class Rbd(Devices, unittest.TestCase):
         self.assertLess(time.monotonic() - began, 6)  # one attempt to connect takes that long
 
 
-class Btrfs(Devices, unittest.TestCase):
+class Btrfs(Disks, unittest.TestCase):
     STORAGE = "butter"
     NAME = "100/vm-100-{}.raw"
 

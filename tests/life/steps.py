@@ -78,7 +78,7 @@ class Step:
     # --- snapshots ---
 
     def snapshot(self) -> Life | None:
-        if self.world.storages.has_chains and not self.is_vm:
+        if self.world.storages.has_chains and not self.is_vm and not self.world.has_files:
             return None  # only VMs have chains
         life = self.life
         name = f"s{self.chance.randrange(3)}"
@@ -235,6 +235,8 @@ class Step:
         life, target = self.life, self.other_node()
         if self.world.is_shared or not (self.world.has_files or self.world.storages.has_streams) or life.state == "hibernated":
             return None
+        if self.world.storages.has_chains and self.is_vm:
+            return None  # a chain cannot be replicated
         if self.has_job():
             self.wait_for_job(life, self.world.name(target))
             self.world.rest(life).post(f"/nodes/{self.world.name(life.node)}/replication/{life.vmid}-0/schedule_now")
