@@ -12,24 +12,18 @@
 #include "core/ct/volume.h"
 #include "ct/task.h"
 #include "guest/crash.h"
-#include "guest/handover.h"
-#include "guest/task_volumes.h"
 #include "io/random.h"
+#include "operation/clone.h"
 
 struct clone_op {
+    struct compute_clone clone;
     struct compute_ct_task *worker;
     const Atoll__Lxc__V1__CloneRequest *request;
     struct compute_ct_task source;
     struct compute_ct_doc checked; /* the source as the agent has checked it */
     const char **created;
     size_t created_count;
-    bool in_use; /* the file may name the new volumes */
 };
-
-static bool is_remote(const struct clone_op *op)
-{
-    return op->request->target != NULL && strcmp(op->request->target, op->worker->spec->node) != 0;
-}
 
 /* Describes the data that the clone copies: its volumes, and the time of the snapshot. */
 static const char *describe_data(const struct compute_ct_doc *doc, const char *snapname)
@@ -57,18 +51,6 @@ static enum atl_code check_source(struct clone_op *op, struct atl_error *err)
     return code;
 }
 
-static enum atl_code check_shared(struct clone_op *op, char *storage, struct atl_error *err)
-{
-    const Atoll__Storage__V1__CheckReply *status = NULL;
-    enum atl_code code =
-        compute_guest_check_storage(&op->worker->guest, storage, op->request->target, &status, err);
-    if (code != ATL_OK || (status->shared && status->on_node))
-        return code;
-    return atl_fail(err, ATL_E_INVALID, "target",
-                    "storage '%s' is not shared with node '%s'; clone on this node, then migrate", storage,
-                    op->request->target);
-}
-
 /* A container cannot mount the qcow2 image that a linked clone of a file would be. */
 static enum atl_code link_volume(struct clone_op *op, char *volume, const char **ret_clone,
                                  struct atl_error *err)
@@ -88,31 +70,22 @@ static enum atl_code link_volume(struct clone_op *op, char *volume, const char *
     return code;
 }
 
-static enum atl_code copy_volume(struct clone_op *op, char *volume, struct atl_error *err)
+static enum atl_code add_volume(struct compute_clone *clone, const struct compute_clone_volume *volume,
+                                Atoll__Storage__V1__CopyVolumeRequest *request, struct atl_error *err)
 {
+    struct clone_op *op = (struct clone_op *)clone;
     struct compute_ct_task *worker = op->worker;
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
-    const char *storage =
-        op->request->storage != NULL ? op->request->storage : compute_ct_volume_store(volume, &worker->arena);
     const char *copy = NULL;
-    request.volid = volume;
-    request.snapshot = op->request->snapname;
-    request.vmid = worker->vmid;
-    pb_storage_copy_volume_request_copy_storage(&request, &worker->arena, storage);
-    pb_storage_copy_volume_request_set_purpose(&request, "rootdir");
-    pb_storage_copy_volume_request_set_prefers_folder(&request,
-                                                      !compute_ct_volume_needs_image(&worker->doc, volume));
-    pb_storage_copy_volume_request_set_bwlimit_kib_s(&request,
-                                                     compute_ct_bandwidth_limit(op->request->bwlimit));
-    enum atl_code code = is_remote(op) ? check_shared(op, request.storage, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = link_volume(op, volume, &copy, err);
+    pb_storage_copy_volume_request_set_purpose(request, "rootdir");
+    pb_storage_copy_volume_request_set_prefers_folder(
+        request, !compute_ct_volume_needs_image(&worker->doc, volume->volid));
+    enum atl_code code = link_volume(op, volume->volid, &copy, err);
     if (code == ATL_OK && copy == NULL)
-        code = compute_guest_copy_volume(&worker->guest, &request, &copy, err);
+        code = compute_guest_copy_volume(&worker->guest, request, &copy, err);
     if (code != ATL_OK)
         return code;
     op->created[op->created_count++] = copy;
-    compute_ct_replace_volume(&worker->doc, volume, copy);
+    compute_ct_replace_volume(&worker->doc, volume->volid, copy);
     compute_crash_at_step(worker->task, "ct-clone-copied");
     return ATL_OK;
 }
@@ -165,43 +138,69 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     return code == ATL_OK ? check_source(op, err) : code;
 }
 
-static enum atl_code create_clone(struct clone_op *op, struct atl_error *err)
+static enum atl_code hold_source(struct compute_clone *clone, struct atl_error *err)
 {
+    struct clone_op *op = (struct clone_op *)clone;
     struct compute_ct_task *worker = op->worker;
-    enum atl_code code = plan_clone(op, err);
+    const enum atl_code code = plan_clone(op, err);
     if (code != ATL_OK)
         return code;
     atl_task_log(worker->task, "creating CT %" PRIu32 " as a clone of CT %" PRIu32, worker->vmid,
                  op->source.vmid);
     compute_crash_at_step(worker->task, "ct-clone-checked");
+    op->created = atl_arena_array(&worker->arena, const char *, worker->doc.now->config->n_mp + 1);
+    return ATL_OK;
+}
+
+static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
+{
+    struct compute_ct_task *worker = ((struct clone_op *)clone)->worker;
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
-    op->created = atl_arena_array(&worker->arena, const char *, config->n_mp + 1);
-    const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, &worker->arena);
-    for (; code == ATL_OK && slot->name != NULL; slot++)
+    struct compute_clone_volume *volumes =
+        atl_arena_array(&worker->arena, struct compute_clone_volume, config->n_mp + 2);
+    size_t count = 0;
+    for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, &worker->arena);
+         slot->name != NULL; slot++)
         if (!slot->repeated)
-            code = copy_volume(op, *slot->volume, err);
+            volumes[count++] = (struct compute_clone_volume){.name = slot->name, .volid = *slot->volume};
+    volumes[count] = (struct compute_clone_volume){0};
+    return volumes;
+}
+
+static enum atl_code complete_clone(struct compute_clone *clone, struct atl_buf *text, struct atl_error *err)
+{
+    struct clone_op *op = (struct clone_op *)clone;
+    enum atl_code code = check_source(op, err);
     if (code == ATL_OK)
-        code = check_source(op, err);
-    if (code == ATL_OK)
-        code = set_up_guest(worker, err);
+        code = set_up_guest(op->worker, err);
     if (code != ATL_OK)
         return code;
-    compute_crash_at_step(worker->task, "ct-clone-set-up");
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    compute_ct_doc_write(&worker->doc, &text);
-    code = compute_handover_clone(&worker->guest, is_remote(op) ? op->request->target : NULL, &text, err);
-    op->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
-    return code;
+    compute_crash_at_step(op->worker->task, "ct-clone-set-up");
+    compute_ct_doc_write(&op->worker->doc, text);
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_clone(struct compute_ct_task *worker, struct atl_error *err)
 {
-    struct clone_op op = {.worker = worker, .request = worker->spec->clone};
-    compute_ct_task_init_other(worker, op.request->vmid, &op.source);
-    enum atl_code code = create_clone(&op, err);
+    static const struct compute_clone_hooks hooks = {.hold_source = hold_source,
+                                                     .volumes = list_volumes,
+                                                     .add_volume = add_volume,
+                                                     .complete = complete_clone};
+    const Atoll__Lxc__V1__CloneRequest *request = worker->spec->clone;
+    const bool is_remote = request->target != NULL && strcmp(request->target, worker->spec->node) != 0;
+    struct clone_op op = {.clone = {.hooks = &hooks,
+                                    .guest = &worker->guest,
+                                    .target = is_remote ? request->target : NULL,
+                                    .snapname = request->snapname,
+                                    .storage = request->storage,
+                                    .limit_kib_s = compute_ct_bandwidth_limit(request->bwlimit)},
+                          .worker = worker,
+                          .request = request};
+    compute_ct_task_init_other(worker, request->vmid, &op.source);
+    const enum atl_code code = compute_clone_run(&op.clone, err);
     compute_ct_task_done(&op.source);
     /* Without an answer of the storage-agent a copy may still appear. The agent's clean-up then finds it. */
-    if (code != ATL_OK && !op.in_use && code != ATL_E_UNAVAILABLE && code != ATL_E_DEADLINE)
+    if (code != ATL_OK && !op.clone.may_exist && code != ATL_E_UNAVAILABLE && code != ATL_E_DEADLINE)
         compute_guest_undo_create(&worker->guest, op.created, op.created_count);
     return code;
 }

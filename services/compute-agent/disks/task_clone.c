@@ -15,14 +15,16 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "disks/journal.h"
 #include "guest/crash.h"
-#include "guest/handover.h"
 #include "io/fs.h"
 #include "io/random.h"
+#include "operation/clone.h"
 #include "task/wait.h"
 #include "vm/hooks.h"
 
 struct clone_op {
+    struct compute_clone clone;
     struct compute_vm_task *worker; /* its guest is the source */
+    struct compute_vm_task *created;
     const Atoll__Qemu__V1__Operation *request;
     struct compute_file file;
     int readers;
@@ -110,7 +112,7 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     return find_live(op, err);
 }
 
-static enum atl_code hold_source(struct clone_op *op, struct atl_error *err)
+static enum atl_code add_reader(struct clone_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
     enum compute_state state = COMPUTE_STOPPED;
@@ -145,14 +147,24 @@ static enum atl_code release_source(struct compute_vm_task *worker, struct atl_e
 
 /* --- the disks --- */
 
-static char *target_storage(const struct clone_op *op, const struct compute_disk *disk)
+static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
 {
-    char *given = op->worker->spec->storage;
-    return given != NULL ? given
-                         : atl_arena_strndup(&op->worker->arena, disk->volid, strcspn(disk->volid, ":"));
+    struct clone_op *op = (struct clone_op *)clone;
+    struct compute_disk *disks = compute_disks(op->file.main->config, &op->worker->arena);
+    size_t count = 0;
+    while (disks[count].name != NULL)
+        count++;
+    struct compute_clone_volume *volumes =
+        atl_arena_array(&op->worker->arena, struct compute_clone_volume, count + 1);
+    for (size_t i = 0; i < count; i++)
+        volumes[i] = (struct compute_clone_volume){disks[i].name, *disks[i].file, &disks[i],
+                                                   disks[i].role == COMPUTE_DISK_MEDIUM};
+    volumes[count] = (struct compute_clone_volume){0};
+    return volumes;
 }
 
-static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *disk, const char **ret_volid,
+static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *disk,
+                               Atoll__Storage__V1__CopyVolumeRequest *request, const char **ret_volid,
                                struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -170,24 +182,21 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
             atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
                          disk->volid);
     }
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
-    request.volid = *disk->file;
-    request.snapshot = op->request->snapname;
-    request.storage = target_storage(op, disk);
-    request.vmid = op->request->newid;
-    request.format = is_data ? op->request->format : NULL;
-    pb_storage_copy_volume_request_set_purpose(&request, "images");
-    pb_storage_copy_volume_request_set_bwlimit_kib_s(&request, op->request->limit_kib_s);
-    return op->live && is_data ? compute_vm_start_mirror(worker, disk, &request, ret_volid, err)
-                               : compute_guest_copy_volume(&worker->guest, &request, ret_volid, err);
+    request->format = is_data ? op->request->format : NULL;
+    pb_storage_copy_volume_request_set_purpose(request, "images");
+    return op->live && is_data ? compute_vm_start_mirror(worker, disk, request, ret_volid, err)
+                               : compute_guest_copy_volume(&worker->guest, request, ret_volid, err);
 }
 
-static enum atl_code clone_disk(struct clone_op *op, struct compute_disk *disk, struct atl_error *err)
+static enum atl_code add_disk(struct compute_clone *clone, const struct compute_clone_volume *volume,
+                              Atoll__Storage__V1__CopyVolumeRequest *copy, struct atl_error *err)
 {
+    struct clone_op *op = (struct clone_op *)clone;
+    struct compute_disk *disk = volume->setting;
     Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
     const char *volid = NULL;
-    request.storage = target_storage(op, disk);
-    request.vmid = op->request->newid;
+    request.storage = copy->storage;
+    request.vmid = copy->vmid;
     pb_storage_alloc_request_set_purpose(&request, "cloudinit");
     pb_storage_alloc_request_set_keep(&request, true);
     if (strstr(disk->volid, "-cloudinit.qcow2") != NULL)
@@ -195,7 +204,7 @@ static enum atl_code clone_disk(struct clone_op *op, struct compute_disk *disk, 
     pb_storage_alloc_request_set_format_is_wish(&request, true);
     enum atl_code code = disk->role == COMPUTE_DISK_CLOUDINIT
                              ? compute_vm_alloc_volume(op->worker, &request, 0, &volid, err)
-                             : copy_disk(op, disk, &volid, err);
+                             : copy_disk(op, disk, copy, &volid, err);
     if (code != ATL_OK)
         return code;
     compute_disk_set_volume(disk, volid, &op->worker->arena);
@@ -226,30 +235,14 @@ static enum atl_code end_mirrors(struct compute_vm_task *worker, const struct co
     return code;
 }
 
-static enum atl_code check_shared(struct clone_op *op, const struct compute_disk *disk, struct atl_error *err)
-{
-    const Atoll__Storage__V1__CheckReply *status = NULL;
-    if (op->request->target == NULL || strchr(disk->volid, ':') == NULL)
-        return ATL_OK;
-    const char *storage = disk->role == COMPUTE_DISK_MEDIUM
-                              ? atl_arena_strndup(&op->worker->arena, disk->volid, strcspn(disk->volid, ":"))
-                              : target_storage(op, disk);
-    enum atl_code code =
-        compute_guest_check_storage(&op->worker->guest, storage, op->request->target, &status, err);
-    if (code != ATL_OK || (status->shared && status->reason == NULL))
-        return code;
-    return atl_fail(err, ATL_E_STATE, "target",
-                    "can't clone to node '%s': %s: storage '%s' is not shared with it", op->request->target,
-                    disk->name, storage);
-}
-
 /* The target node can copy the disks of a template from its replica, onto any of its storages. */
-static enum atl_code check_replica(struct clone_op *op, const struct compute_disk *disk,
+static enum atl_code check_replica(struct clone_op *op, const struct compute_clone_volume *volume,
                                    struct atl_error *err)
 {
+    const struct compute_disk *disk = volume->setting;
     struct atl_error error = {0};
-    if (disk->role == COMPUTE_DISK_MEDIUM)
-        return check_shared(op, disk, err);
+    if (volume->stays)
+        return compute_clone_check_shared(&op->clone, volume, err);
     if (disk->role == COMPUTE_DISK_CLOUDINIT ||
         compute_vm_hooks.check_replica_readable(op->worker, op->request->target, disk->volid, &error) ==
             ATL_OK)
@@ -259,38 +252,41 @@ static enum atl_code check_replica(struct clone_op *op, const struct compute_dis
                     op->request->target, disk->name, error.text);
 }
 
-/* Decides which node creates the volumes. The note tells a later clean-up. */
-static enum atl_code choose_storage_node(struct clone_op *op, struct compute_vm_task *clone,
-                                         struct atl_error *err)
+/* The note tells a later clean-up which node has created the volumes. */
+static enum atl_code use_replica(struct compute_clone *clone, const struct atl_error *cause,
+                                 struct atl_error *err)
 {
+    struct clone_op *op = (struct clone_op *)clone;
     struct compute_vm_task *worker = op->worker;
-    const struct compute_disk *disks = compute_disks(op->file.main->config, &worker->arena);
-    struct atl_error error = {0};
+    if (!worker->file.main->config->template_)
+        return atl_fail(err, cause->code, cause->field, "%s", cause->text);
     enum atl_code code = ATL_OK;
-    for (const struct compute_disk *disk = disks; code == ATL_OK && disk->name != NULL; disk++)
-        code = check_shared(op, disk, &error);
-    if (code == ATL_OK)
-        return code;
-    if (code != ATL_E_STATE || !worker->file.main->config->template_)
-        return atl_fail(err, code, code == ATL_E_STATE ? "target" : NULL, "%s", error.text);
-    code = ATL_OK;
-    for (const struct compute_disk *disk = disks; code == ATL_OK && disk->name != NULL; disk++)
-        code = check_replica(op, disk, err);
+    for (const struct compute_clone_volume *volume = list_volumes(clone);
+         code == ATL_OK && volume->name != NULL; volume++)
+        code = check_replica(op, volume, err);
     if (code != ATL_OK)
         return code;
-    atl_task_log(worker->task, "node '%s' copies the disks from its replica of the template",
-                 op->request->target);
-    worker->guest.storage_node = clone->guest.storage_node = op->request->target;
-    return compute_vm_write_note(worker, "storage-node", op->request->target, err);
+    atl_task_log(worker->task, "node '%s' copies the disks from its replica of the template", clone->target);
+    worker->guest.storage_node = clone->guest->storage_node = clone->target;
+    return compute_vm_write_note(worker, "storage-node", clone->target, err);
 }
 
-static enum atl_code clone_disks(struct clone_op *op, struct atl_error *err)
+static enum atl_code note_volumes(struct compute_clone *clone, struct atl_error *err)
 {
-    struct compute_disk *disks = compute_disks(op->file.main->config, &op->worker->arena);
-    enum atl_code code = ATL_OK;
-    for (struct compute_disk *disk = disks; code == ATL_OK && disk->name != NULL; disk++)
-        code = disk->role != COMPUTE_DISK_MEDIUM ? clone_disk(op, disk, err) : ATL_OK;
-    return code == ATL_OK && op->live ? end_mirrors(op->worker, disks, err) : code;
+    return compute_vm_note_volumes(((struct clone_op *)clone)->created, err);
+}
+
+static enum atl_code complete_clone(struct compute_clone *clone, struct atl_buf *text, struct atl_error *err)
+{
+    struct clone_op *op = (struct clone_op *)clone;
+    struct compute_vm_task *worker = op->worker;
+    enum atl_code code =
+        op->live ? end_mirrors(worker, compute_disks(op->file.main->config, &worker->arena), err) : ATL_OK;
+    if (code == ATL_OK)
+        code = release_source(worker, err);
+    compute_crash_at_step(worker->task, "vm-clone-copied");
+    compute_file_write(&op->file, text);
+    return code;
 }
 
 /* --- the new guest --- */
@@ -339,35 +335,30 @@ static enum atl_code undo_clone(struct compute_vm_task *worker, struct compute_v
     return code;
 }
 
-static enum atl_code build_clone(struct clone_op *op, struct compute_vm_task *clone, struct atl_error *err)
+static enum atl_code hold_source(struct compute_clone *clone, struct atl_error *err)
 {
+    struct clone_op *op = (struct clone_op *)clone;
     bool reserved = false;
-    enum atl_code code = read_reservation(clone, &reserved, err);
+    enum atl_code code = read_reservation(op->created, &reserved, err);
     if (code == ATL_OK && !reserved)
-        code = compute_guest_check_reserved(&clone->guest, NULL, err);
+        code = compute_guest_check_reserved(clone->guest, NULL, err);
     if (code == ATL_OK)
         code = lock_source(op->worker, err);
     if (code == ATL_OK)
         code = plan_clone(op, err);
     if (code == ATL_OK)
-        code = hold_source(op, err);
+        code = add_reader(op, err);
     compute_guest_release_lock(&op->worker->guest);
     compute_crash_at_step(op->worker->task, "vm-clone-locked");
-    if (code == ATL_OK)
-        code = choose_storage_node(op, clone, err);
-    if (code == ATL_OK)
-        code = compute_vm_note_volumes(clone, err);
-    if (code == ATL_OK)
-        code = clone_disks(op, err);
-    if (code == ATL_OK)
-        code = release_source(op->worker, err);
-    compute_crash_at_step(op->worker->task, "vm-clone-copied");
-    if (code != ATL_OK)
-        return code;
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    compute_file_write(&op->file, &text);
-    return compute_handover_clone(&clone->guest, op->request->target, &text, err);
+    return code;
 }
+
+static const struct compute_clone_hooks hooks = {.hold_source = hold_source,
+                                                 .volumes = list_volumes,
+                                                 .use_replica = use_replica,
+                                                 .begin_copies = note_volumes,
+                                                 .add_volume = add_disk,
+                                                 .complete = complete_clone};
 
 enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, size_t size,
                                     struct atl_error *err)
@@ -376,10 +367,20 @@ enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, 
     enum atl_code code = compute_vm_task_init_offline(&worker, task, spec, size, err);
     if (code != ATL_OK)
         return code;
-    struct clone_op op = {.worker = &worker, .request = worker.spec->operation, .readers = -1};
+    const Atoll__Qemu__V1__Operation *request = worker.spec->operation;
     struct compute_vm_task clone = as_clone(&worker);
+    struct clone_op op = {.clone = {.hooks = &hooks,
+                                    .guest = &clone.guest,
+                                    .target = request->target,
+                                    .snapname = request->snapname,
+                                    .storage = worker.spec->storage,
+                                    .limit_kib_s = request->limit_kib_s},
+                          .worker = &worker,
+                          .created = &clone,
+                          .request = request,
+                          .readers = -1};
     struct atl_error error = {0};
-    code = worker.spec->upid != NULL ? undo_clone(&worker, &clone, err) : build_clone(&op, &clone, err);
+    code = worker.spec->upid != NULL ? undo_clone(&worker, &clone, err) : compute_clone_run(&op.clone, err);
     if (code != ATL_OK && worker.spec->upid == NULL && undo_clone(&worker, &clone, &error) != ATL_OK)
         atl_task_warn(task, "VM %" PRIu32 " stays locked (clone): %s", clone.guest.vmid, error.text);
     atl_close_ptr(&op.readers);

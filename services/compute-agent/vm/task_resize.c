@@ -4,9 +4,15 @@
 
 #include "core/vm/disks.h"
 #include "guest/crash.h"
-#include "guest/task_volumes.h"
+#include "operation/resize.h"
 #include "vm/bitmaps.h"
 #include "vm/task.h"
+
+struct resize_op {
+    struct compute_resize resize;
+    struct compute_vm_task *worker;
+    Atoll__Qemu__V1__Drive *drive; /* NULL: the VM has no such disk */
+};
 
 static enum atl_code refuse_shrink(const Atoll__Qemu__V1__Work *spec, uint64_t now, struct atl_error *err)
 {
@@ -18,9 +24,10 @@ static enum atl_code refuse_shrink(const Atoll__Qemu__V1__Work *spec, uint64_t n
                     spec->disk, current, spec->size);
 }
 
-static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t now, uint64_t *ret_size,
-                                  struct atl_error *err)
+static enum atl_code choose_size(struct compute_resize *resize, struct atl_error *err)
 {
+    const struct compute_vm_task *worker = ((struct resize_op *)resize)->worker;
+    const uint64_t now = resize->info->size_bytes;
     const char *text = worker->spec->size;
     uint64_t size = 0;
     enum atl_code code = compute_size_parse(text[0] == '+' ? text + 1 : text, "size", &size, err);
@@ -31,7 +38,7 @@ static enum atl_code desired_size(const struct compute_vm_task *worker, uint64_t
     size = (size + 4095) & ~UINT64_C(4095); /* whole blocks, for O_DIRECT */
     if (size < now)
         return refuse_shrink(worker->spec, now, err);
-    *ret_size = size;
+    resize->size_bytes = size;
     return ATL_OK;
 }
 
@@ -61,11 +68,13 @@ static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid,
 }
 
 /* After an interruption, the storage may have grown a volume that the guest still sees with its old size. */
-static enum atl_code set_size(struct compute_vm_task *worker, Atoll__Qemu__V1__Drive *drive,
-                              const Atoll__Storage__V1__VolumeInfo *info, uint64_t size_bytes,
-                              struct atl_error *err)
+static enum atl_code set_size(struct compute_resize *resize, struct atl_error *err)
 {
+    struct compute_vm_task *worker = ((struct resize_op *)resize)->worker;
+    Atoll__Qemu__V1__Drive *drive = ((struct resize_op *)resize)->drive;
+    const Atoll__Storage__V1__VolumeInfo *info = resize->info;
     const uint64_t now_bytes = info->size_bytes;
+    uint64_t size_bytes = resize->size_bytes;
     enum atl_code code = size_bytes > now_bytes || info->grows_outside
                              ? grow_volume(worker, drive->file, info, &size_bytes, err)
                              : ATL_OK;
@@ -79,25 +88,10 @@ static enum atl_code set_size(struct compute_vm_task *worker, Atoll__Qemu__V1__D
     return compute_vm_write_config(worker, err);
 }
 
-/* The note is "BYTES VOLUME". Without it, the interrupted task has changed nothing. */
-static enum atl_code complete_resize(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code find_disk(struct compute_resize *resize, struct atl_error *err)
 {
-    Atoll__Qemu__V1__Drive *drive = compute_drive_find(worker->file.main->config, worker->spec->disk);
-    const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    char *volid = NULL;
-    const char *note = atl_task_read_note(worker->task, worker->spec->upid, "size", &worker->arena);
-    uint64_t size_bytes = strtoull(note, &volid, 10);
-    if (volid[0] != ' ' || drive == NULL || drive->file == NULL || strcmp(drive->file, volid + 1) != 0)
-        return ATL_OK;
-    enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
-    return code == ATL_OK ? set_size(worker, drive, info, size_bytes, err) : code;
-}
-
-static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_error *err)
-{
-    Atoll__Qemu__V1__Drive *drive = compute_drive_find(worker->file.main->config, worker->spec->disk);
-    const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    uint64_t size_bytes = 0;
+    struct compute_vm_task *worker = ((struct resize_op *)resize)->worker;
+    const Atoll__Qemu__V1__Drive *drive = ((struct resize_op *)resize)->drive;
     if (drive == NULL)
         return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
     if (compute_drive_is_cdrom(drive) || !compute_drive_has_volume(drive))
@@ -110,19 +104,33 @@ static enum atl_code resize_disk(struct compute_vm_task *worker, struct atl_erro
         return atl_fail(err, ATL_E_INVALID, "disk",
                         "can't resize '%s': it is the base volume of a template; resize the disk of a clone",
                         worker->spec->disk);
-    enum atl_code code = compute_vm_volume_info(worker, drive->file, &info, err);
+    return compute_vm_volume_info(worker, drive->file, &resize->info, err);
+}
+
+/* The note is "BYTES VOLUME". */
+static enum atl_code write_note(struct compute_resize *resize, struct atl_error *err)
+{
+    const struct resize_op *op = (struct resize_op *)resize;
+    const char *note =
+        atl_arena_format(&op->worker->arena, "%" PRIu64 " %s", resize->size_bytes, op->drive->file);
+    const enum atl_code code = atl_task_write_note(op->worker->task, "size", note, err);
     if (code == ATL_OK)
-        code = desired_size(worker, info->size_bytes, &size_bytes, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_resize(&worker->guest, info->size_bytes, size_bytes, err);
-    if (code == ATL_OK)
-        code = atl_task_write_note(
-            worker->task, "size", atl_arena_format(&worker->arena, "%" PRIu64 " %s", size_bytes, drive->file),
-            err);
-    if (code != ATL_OK)
-        return code;
-    compute_crash_at_step(worker->task, "vm-resize-noted");
-    return set_size(worker, drive, info, size_bytes, err);
+        compute_crash_at_step(op->worker->task, "vm-resize-noted");
+    return code;
+}
+
+/* Without the note, the interrupted task has changed nothing. */
+static enum atl_code complete_resize(struct resize_op *op, struct atl_error *err)
+{
+    struct compute_vm_task *worker = op->worker;
+    char *volid = NULL;
+    const char *note = atl_task_read_note(worker->task, worker->spec->upid, "size", &worker->arena);
+    const uint64_t size_bytes = strtoull(note, &volid, 10);
+    if (volid[0] == ' ' && op->drive != NULL && op->drive->file != NULL &&
+        strcmp(op->drive->file, volid + 1) == 0)
+        return compute_resize_complete(&op->resize, size_bytes, err);
+    compute_guest_end_resize(&worker->guest);
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -134,7 +142,10 @@ enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec,
         code = compute_vm_lock_for_change(&worker, err);
     if (code != ATL_OK)
         return code;
-    code = worker.spec->upid != NULL ? complete_resize(&worker, err) : resize_disk(&worker, err);
-    compute_guest_end_resize(&worker.guest);
-    return code;
+    static const struct compute_resize_hooks hooks = {
+        .find = find_disk, .choose_size = choose_size, .record = write_note, .grow = set_size};
+    struct resize_op op = {.resize = {.hooks = &hooks, .guest = &worker.guest},
+                           .worker = &worker,
+                           .drive = compute_drive_find(worker.file.main->config, worker.spec->disk)};
+    return worker.spec->upid != NULL ? complete_resize(&op, err) : compute_resize_run(&op.resize, err);
 }
