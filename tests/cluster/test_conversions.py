@@ -166,7 +166,7 @@ class Folders(Case):
         self.assert_refused("delete the snapshot first", "lxc/210", restart=1, **{"target-storage": "loop"})
         testbed.rest(1).wait(testbed.rest(1).delete("/nodes/n1/lxc/210/snapshot/one"))
         # An image of 1 GiB has 65,536 inodes. The holes of a file need no room.
-        container.run(1, "truncate -s 9G /sparse; for i in $(seq 70); do mkdir -p /many/$i; cd /many/$i; touch $(seq 1000); done")
+        container.run(1, "truncate -s 9G /sparse; for i in $(seq 70); do mkdir /$i; cd /$i; touch $(seq 1000); done")
         task("lxc/210/migrate", target="n2", restart=1, timeout=1, **{"target-storage": "loop"})
         self.assertEqual(config(2, "lxc", 210)["rootfs"], "loop:vm-210-disk-0,size=2G")
         self.assertEqual((container.run(2, LIST), volumes(1, 210)), (files, []))

@@ -16,8 +16,8 @@ snapshot se, write, delete sa vm-layer-merging, write, hibernate, start, write, 
 delete sf vm-layer-merged cut, start, write, stop, snapshot sg, resize, start, write, stop, clone, rollback sg, snapshot sh,
 start, write, stop, delete sg, delete sh, start, write, move, write, delete se, stop, move, restore, start, write,
 snapshot si, write, delete si"""
-LINKED_STORY = """, stop, template, start, write, snapshot la, write, snapshot lb, write, migrate, write, clone, delete la, write,
-stop, snapshot lc, start, write, stop, rollback lc, delete lb, delete lc, start, write"""
+LINKED_STORY = """, stop, template, start, write, snapshot la, write, snapshot lb, write, migrate, write, clone,
+delete la, write, stop, snapshot lc, start, write, stop, rollback lc, delete lb, delete lc, start, write"""
 
 
 def main() -> None:

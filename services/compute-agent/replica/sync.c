@@ -81,6 +81,12 @@ static enum atl_code prepare_device(struct compute_guest_task *guest, struct com
     return ATL_OK;
 }
 
+static bool is_chain(const struct compute_replica_disk *disk, const Atoll__Storage__V1__VolumeInfo *info)
+{
+    return disk->is_device ? strcmp(info->format, "raw") != 0
+                           : info->snapshots != NULL && strcmp(info->snapshots, "chain") == 0;
+}
+
 static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_error *err)
 {
     struct compute_guest_task *guest = sync->guest;
@@ -105,8 +111,7 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         if (obstacle != NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
         disk.is_device = info->grows_outside && !disk.has_streams;
-        if ((info->snapshots != NULL && strcmp(info->snapshots, "chain") == 0) ||
-            (disk.is_device && strcmp(info->format, "raw") != 0))
+        if (is_chain(&disk, info))
             return atl_fail(
                 err, ATL_E_INVALID, NULL,
                 "%s: '%s' is a qcow2 chain, which cannot be replicated; move it to the format raw, "
