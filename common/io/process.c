@@ -57,6 +57,12 @@ pid_t atl_process_pid(const struct atl_process *process)
     return process->pid;
 }
 
+void atl_process_set_callback(struct atl_process *process, atl_process_fn *fn, void *user)
+{
+    process->fn = fn;
+    process->user = user;
+}
+
 uint64_t atl_process_started(pid_t pid)
 {
     char path[32];

@@ -67,6 +67,8 @@ ATL_MUST_CHECK enum atl_code atl_process_start(struct atl_loop *loop,
                                                void *user, struct atl_process **ret_process,
                                                struct atl_error *err);
 pid_t atl_process_pid(const struct atl_process *process);
+/* Replaces the callback and the `user` of atl_process_start(). */
+void atl_process_set_callback(struct atl_process *process, atl_process_fn *fn, void *user);
 void atl_process_signal(struct atl_process *process, int signal); /* to the whole group */
 /*
  * Kills the process group and frees the object without a callback. Do not call it after the callback. Accepts
