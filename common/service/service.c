@@ -242,7 +242,9 @@ int atl_program_main(const struct atl_program_spec *spec, int argc, char **argv)
 {
     atl_assert(spec->name != NULL && spec->start != NULL);
     if (atl_task_is_worker(argc, argv))
-        return atl_task_main(argc, argv, spec->tasks, spec->task_count);
+        return atl_standby_wait(argv, spec->standby_steps)
+                   ? atl_task_main(argc, argv, spec->tasks, spec->task_count)
+                   : 0;
     struct instance instance = {
         .spec = spec,
         .ready_fd = -1,

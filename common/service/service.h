@@ -16,6 +16,7 @@
 
 #include "bus/bus.h"
 #include "io/loop.h"
+#include "task/standby.h"
 #include "task/task.h"
 
 /* One more option of the program: --name VALUE, or --name alone when value is NULL. */
@@ -44,6 +45,7 @@ struct atl_program_spec {
     size_t option_count;
     const struct atl_task_type *tasks; /* task types for `--task`, or NULL */
     size_t task_count;
+    atl_standby_step_fn *const *standby_steps; /* see atl_standby_wait() */
     /* Creates the service's modules. Slow initialisation continues in the loop. */
     enum atl_code (*start)(struct atl_program *program, void **ret_self, struct atl_error *err);
     void (*stop)(void *self); /* frees them; the bus is still open; also called with NULL */

@@ -16,6 +16,7 @@
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
+#include "task/standby.h"
 #include "task/unlisted.h"
 
 enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8, FULL_QUEUES_MAX = 4 };
@@ -62,6 +63,7 @@ struct atl_tasks {
     bool shares_lanes;
     const struct atl_message *const *secret_specs;
     struct atl_history *history;
+    struct atl_standby *standby; /* may be NULL */
     struct task *first;
     struct task *last;
     size_t count;
@@ -273,6 +275,12 @@ static int lock_spool(const char *dir)
     return fd;
 }
 
+static const char own_program[] = "/proc/self/exe";
+
+#define WORKER_COMMAND(tasks, program, dir)                                                                  \
+    ((const char *const[]){program, "--task", dir, "--service", (tasks)->service, "--node", (tasks)->node,   \
+                           "--run-dir", (tasks)->run_dir, "--state-dir", (tasks)->state_dir, NULL})
+
 static const char *program_of(const struct task *task)
 {
     const struct atl_tasks *tasks = task->tasks;
@@ -280,14 +288,26 @@ static const char *program_of(const struct task *task)
     struct atl_upid parts;
     if (tasks->program != NULL && atl_upid_from_text(task->upid, &parts, NULL) == ATL_OK)
         program = tasks->program(parts.type, tasks->user);
-    return program != NULL ? program : "/proc/self/exe";
+    return program != NULL ? program : own_program;
+}
+
+static enum atl_code start_process(struct task *task, const char *dir, int lock, struct atl_error *err)
+{
+    const struct atl_tasks *tasks = task->tasks;
+    const char *program = program_of(task);
+    if (tasks->standby != NULL && program == own_program)
+        task->process = atl_standby_take(tasks->standby, dir, lock, on_process_end, task);
+    if (task->process != NULL)
+        return ATL_OK;
+    const struct atl_process_options options = {
+        .argv = WORKER_COMMAND(tasks, program, dir), .pass = &lock, .pass_count = 1};
+    return atl_process_start(tasks->loop, &options, on_process_end, task, &task->process, err);
 }
 
 /* The lock is taken before the worker exists and handed to it, so there is no moment in which a task that is
  * about to run looks dead. */
 static void spawn_worker(struct task *task)
 {
-    struct atl_tasks *tasks = task->tasks;
     struct atl_error err = {0};
     char dir[PATH_MAX];
     task_dir(task, dir);
@@ -297,16 +317,11 @@ static void spawn_worker(struct task *task)
         return;
     }
     int lock = lock_spool(dir);
-    const char *program = program_of(task);
-    const char *const argv[] = {program,          "--task",    dir,         "--service",    tasks->service,
-                                "--node",         tasks->node, "--run-dir", tasks->run_dir, "--state-dir",
-                                tasks->state_dir, NULL};
-    const struct atl_process_options options = {.argv = argv, .pass = &lock, .pass_count = 1};
     enum atl_code code = ATL_OK;
     if (lock < 0)
         code = atl_fail(&err, ATL_E_IO, NULL, "cannot lock the spool: %s", strerror(errno));
     else
-        code = atl_process_start(tasks->loop, &options, on_process_end, task, &task->process, &err);
+        code = start_process(task, dir, lock, &err);
     if (lock >= 0)
         (void)close(lock);
     if (code != ATL_OK) {
@@ -704,6 +719,9 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->urgent_types = options->urgent_types;
     tasks->is_session = options->is_session;
     tasks->history = atl_history_new(tasks->dir);
+    if (options->has_standby)
+        tasks->standby = atl_standby_new(tasks->loop, WORKER_COMMAND(tasks, own_program, ""),
+                                         strlen(tasks->dir) + sizeof "/" ATL_SPARE "/" + ATL_UPID_MAX);
     tasks->closing = true; /* no starts or notifications until the spool is read */
     enum atl_code code = create_folders(tasks, err);
     if (code == ATL_OK)
@@ -758,6 +776,7 @@ void atl_tasks_close(struct atl_tasks **pointer)
         atl_process_detach(&task->process); /* the worker keeps running */
         free_task(task);
     }
+    atl_standby_free(tasks->standby);
     atl_history_free(tasks->history);
     free(tasks->service);
     free(tasks->node);

@@ -88,6 +88,8 @@ struct atl_tasks_options {
     /* Types of specifications whose secrets are erased when the task ends; static, NULL-terminated, or NULL.
      */
     const struct atl_message *const *secret_specs;
+    /* Starts workers of this program ahead of their tasks. Its main() must call atl_standby_wait(). */
+    bool has_standby;
 };
 
 struct atl_task_start {

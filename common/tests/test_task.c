@@ -5,12 +5,14 @@
 #include <ftw.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "atoll/bus/v1/bus.pb-c.h"
 #include "bus/internal.h"
 #include "io/process.h"
 #include "task/history.h"
+#include "task/standby.h"
 
 /* --- the worker's side --- */
 
@@ -82,6 +84,16 @@ static enum atl_code do_call(struct atl_task *task, const uint8_t *spec, size_t 
     return code;
 }
 
+static const char *worker_state_dir;
+
+/* Tells the test the pid of the standby. */
+static void prepare(void)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/standby", worker_state_dir);
+    ATL_FREE_AT_EXIT char *pid = atl_format("%d", (int)getpid());
+    (void)!symlink(pid, path);
+}
+
 static const struct atl_task_type types[] = {{"ok", do_ok},    {"warn", do_warn}, {"fail", do_fail},
                                              {"die", do_die},  {"exit", do_exit}, {"wait", do_wait},
                                              {"call", do_call}};
@@ -95,6 +107,7 @@ struct fixture {
     struct atl_task_reader *reader;
     unsigned int next_id;
     unsigned int running_max;
+    bool has_standby;
     size_t started;
     size_t stopped;
 };
@@ -119,6 +132,7 @@ static void open_tasks(struct fixture *f)
                                         .lanes = &(const struct atl_task_lane){quick, 1},
                                         .lane_count = 1,
                                         .queue_max = 4,
+                                        .has_standby = f->has_standby,
                                         .on_change = changed,
                                         .user = f};
     assert_atl_ok(atl_tasks_open(&options, &f->tasks, &err), &err);
@@ -578,12 +592,65 @@ static void a_task_of_a_token_belongs_to_the_token_and_its_user(void **state)
     assert_false(atl_upid_owned_by("ann@pve!bob@pam", "ann@pve"));
 }
 
+/* Returns the pid of the standby that follows the first task. */
+static pid_t start_standby(struct fixture *f)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/standby", f->dir);
+    const atl_ns end = atl_clock_monotonic() + 20 * ATL_SECOND;
+    char upid[ATL_UPID_MAX];
+    char pid[16] = "";
+    f->has_standby = true;
+    restart(f);
+    start(f, "ok", upid);
+    assert_string_equal(wait_state(f, upid, ATL_TASK_STOPPED).exit, "OK");
+    while (readlink(path, pid, sizeof pid - 1) < 0 && atl_clock_monotonic() < end)
+        atl_loop_step(f->loop, 5 * ATL_MS);
+    assert_string_not_equal(pid, "");
+    return (pid_t)strtol(pid, NULL, 10);
+}
+
+static void a_standby_runs_the_next_task_and_can_be_adopted(void **state)
+{
+    struct fixture *f = *state;
+    char upid[ATL_UPID_MAX];
+    const pid_t standby = start_standby(f);
+    start(f, "wait", upid);
+    restart(f);
+    assert_int_equal(wait_state(f, upid, ATL_TASK_RUNNING).pid, standby);
+    assert_true(atl_task_alive(f->tasks, upid));
+    assert_int_equal(kill(standby, SIGTERM), 0);
+    assert_string_equal(wait_state(f, upid, ATL_TASK_STOPPED).exit, "stopped by request");
+}
+
+static void a_task_starts_after_the_standby_has_died(void **state)
+{
+    struct fixture *f = *state;
+    char upid[ATL_UPID_MAX];
+    siginfo_t info;
+    const pid_t standby = start_standby(f);
+    assert_int_equal(kill(standby, SIGKILL), 0);
+    assert_int_equal(waitid(P_PID, (id_t)standby, &info, WEXITED | WNOWAIT),
+                     0); /* the loop has not seen it */
+    start(f, "ok", upid);
+    assert_string_equal(wait_state(f, upid, ATL_TASK_STOPPED).exit, "OK");
+}
+
+static void a_standby_ends_with_its_agent(void **state)
+{
+    struct fixture *f = *state;
+    const pid_t standby = start_standby(f);
+    atl_tasks_close(&f->tasks);
+    assert_int_equal(kill(standby, 0), -1);
+}
+
 #define task_test(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(int argc, char **argv)
 {
+    static atl_standby_step_fn *const steps[] = {prepare, NULL};
+    worker_state_dir = argv[argc - 1];
     if (atl_task_is_worker(argc, argv))
-        return atl_task_main(argc, argv, types, ATL_COUNT(types));
+        return atl_standby_wait(argv, steps) ? atl_task_main(argc, argv, types, ATL_COUNT(types)) : 0;
     const struct CMUnitTest tests[] = {
         task_test(a_task_runs_logs_and_ends),
         task_test(every_end_has_its_words),
@@ -602,6 +669,9 @@ int main(int argc, char **argv)
         task_test(a_request_id_of_another_user_is_another_task),
         task_test(an_end_is_recorded_when_no_new_file_can_be_written),
         task_test(a_task_of_a_token_belongs_to_the_token_and_its_user),
+        task_test(a_standby_runs_the_next_task_and_can_be_adopted),
+        task_test(a_task_starts_after_the_standby_has_died),
+        task_test(a_standby_ends_with_its_agent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
