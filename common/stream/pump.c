@@ -1,8 +1,6 @@
 /* Copies bytes in both directions between a stream and a socket. A relay does that in its own thread. */
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +12,7 @@
 #include "io/thread.h"
 #include "stream/internal.h"
 
-enum { BUFFER_SIZE = 1 << 18, ABORT_CHECK_MS = 100 };
+enum { BUFFER_SIZE = 1 << 18, RECORDS_SIZE = BUFFER_SIZE + 4096, ABORT_CHECK_MS = 100 };
 #define DRAIN_TIME (10 * ATL_SECOND)
 
 struct direction {
@@ -33,6 +31,7 @@ struct pump {
     struct direction in;  /* stream to socket */
     short stream_events;  /* poll events that the stream waits for */
     short fd_events;
+    bool has_finished;     /* the end of `out` is among the records */
     bool is_socket_closed; /* the socket has no reader; further data is discarded */
     atl_ns drain_deadline; /* discard data until then */
     bool has_progress;     /* in this round */
@@ -48,6 +47,11 @@ static enum atl_code fail_socket(struct atl_error *err)
     return atl_fail(err, ATL_E_IO, NULL, "the local side of a stream broke: %s", strerror(errno));
 }
 
+static bool has_records(const struct atl_stream *stream)
+{
+    return SSL_has_pending(stream->ssl) != 0 || BIO_pending(SSL_get_rbio(stream->ssl)) > 0;
+}
+
 /* Reads as many available TLS records as fit. */
 static enum atl_code read_stream(struct pump *pump, struct atl_error *err)
 {
@@ -61,7 +65,7 @@ static enum atl_code read_stream(struct pump *pump, struct atl_error *err)
         step = atl_stream_try_read(pump->stream, direction->bytes + size, sizeof direction->bytes - size,
                                    &got, &pump->stream_events);
         size += step == ATL_STREAM_MOVED ? got : 0;
-        if (step == ATL_STREAM_MOVED && SSL_has_pending(pump->stream->ssl) == 0)
+        if (step == ATL_STREAM_MOVED && !has_records(pump->stream))
             break;
     }
     if (step == ATL_STREAM_BROKEN && size == 0) /* forward the earlier data first */
@@ -122,20 +126,35 @@ static enum atl_code read_socket(struct pump *pump, struct atl_error *err)
     return ATL_OK;
 }
 
-/* While it is set, the kernel joins TLS records into large segments. Clearing it sends the rest. */
-static void set_cork(const struct pump *pump, int is_set)
+/*
+ * Reads and writes the TLS records of a round with one system call. Otherwise each record becomes a packet,
+ * even with TCP_CORK, and short reads cause more acknowledgements. Both cost more than the copy.
+ */
+static void buffer_records(struct atl_stream *stream)
 {
-    (void)setsockopt(pump->stream->fd, IPPROTO_TCP, TCP_CORK, &is_set, sizeof is_set); /* only for speed */
+    BIO *buffer = BIO_new(BIO_f_buffer());
+    BIO *socket = SSL_get_wbio(stream->ssl);
+    const bool good =
+        buffer != NULL && BIO_set_buffer_size(buffer, RECORDS_SIZE) == 1 && BIO_up_ref(socket) == 1;
+    atl_assert(good);
+    SSL_set_bio(stream->ssl, BIO_push(buffer, socket), buffer);
+    SSL_set_read_ahead(stream->ssl, 0);
+}
+
+static enum atl_stream_step flush_records(struct pump *pump, short *ret_events)
+{
+    BIO *buffer = SSL_get_wbio(pump->stream->ssl);
+    if (BIO_wpending(buffer) == 0 || BIO_flush(buffer) == 1)
+        return ATL_STREAM_MOVED;
+    *ret_events = POLLOUT;
+    return BIO_should_retry(buffer) ? ATL_STREAM_WAIT : ATL_STREAM_BROKEN;
 }
 
 static enum atl_code write_stream(struct pump *pump, struct atl_error *err)
 {
     struct direction *direction = &pump->out;
-    enum atl_stream_step step = ATL_STREAM_MOVED;
     short events = 0;
-    const bool has_several = direction->size - direction->from > SSL3_RT_MAX_PLAIN_LENGTH;
-    if (has_several)
-        set_cork(pump, true);
+    enum atl_stream_step step = flush_records(pump, &events);
     while (step == ATL_STREAM_MOVED && !is_empty(direction)) { /* a record at a time */
         size_t written = 0;
         step = atl_stream_try_write(pump->stream, direction->bytes + direction->from,
@@ -146,13 +165,14 @@ static enum atl_code write_stream(struct pump *pump, struct atl_error *err)
         atomic_fetch_add(&pump->count->sent, written);
         pump->has_progress = true;
     }
-    if (has_several)
-        set_cork(pump, false);
-    if (is_empty(direction) && direction->ended && !direction->closed) {
+    if (step == ATL_STREAM_MOVED && direction->ended && !pump->has_finished) {
         step = atl_stream_try_finish(pump->stream, &events);
-        direction->closed = step == ATL_STREAM_MOVED;
-        pump->has_progress = pump->has_progress || direction->closed;
+        pump->has_finished = step == ATL_STREAM_MOVED;
     }
+    if (step == ATL_STREAM_MOVED)
+        step = flush_records(pump, &events);
+    if (step == ATL_STREAM_MOVED && pump->has_finished && !direction->closed)
+        direction->closed = pump->has_progress = true;
     if (step == ATL_STREAM_WAIT)
         pump->stream_events |= events;
     return step == ATL_STREAM_MOVED || step == ATL_STREAM_WAIT ? ATL_OK : atl_stream_broke(pump->stream, err);
@@ -213,6 +233,7 @@ enum atl_code atl_stream_pump(struct atl_stream *stream, int fd, struct atl_stre
     pump->count = count != NULL ? count : &own;
     pump->stream = stream;
     pump->fd = fd;
+    buffer_records(stream);
     while (code == ATL_OK && (!pump->in.closed || !pump->out.closed)) {
         code = run_round(pump, err);
         if (code == ATL_OK && !pump->has_progress && (!pump->in.closed || !pump->out.closed))

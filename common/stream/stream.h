@@ -141,9 +141,9 @@ struct atl_stream_count {
 
 /*
  * Copies bytes in both directions between a stream and a connected socket (such as a unix socket) until both
- * have ended. Forwards half closes, and buffers at most 256 KiB per direction. An error on either side aborts
- * the stream. fd is borrowed and made non-blocking. count may be NULL.
- * Errors: as atl_stream_read(); ATL_E_IO socket error.
+ * have ended. Forwards half closes, and buffers about 512 KiB per direction. An error on either side aborts
+ * the stream. Afterwards the stream can only be closed. fd is borrowed and made non-blocking. count may be
+ * NULL. Errors: as atl_stream_read(); ATL_E_IO socket error.
  */
 ATL_MUST_CHECK enum atl_code atl_stream_pump(struct atl_stream *stream, int fd,
                                              struct atl_stream_count *count, struct atl_error *err);
