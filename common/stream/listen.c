@@ -78,6 +78,11 @@ SSL_CTX *atl_stream_server_context(void)
     return context;
 }
 
+void atl_stream_preload(void)
+{
+    SSL_CTX_free(atl_stream_server_context());
+}
+
 /* --- listening --- */
 
 /* Tries every port of the stream range, starting at a random one. */

@@ -168,4 +168,7 @@ bool atl_stream_relay_complete(const struct atl_stream_relay *relay);
 /* Aborts a running relay and joins its thread, which takes a few milliseconds. Accepts NULL. */
 void atl_stream_relay_free(struct atl_stream_relay **relay);
 
+/* Makes OpenSSL load its algorithms, which otherwise delays the first stream of a process. */
+void atl_stream_preload(void);
+
 #endif

@@ -216,6 +216,8 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .is_session = compute_task_is_console,
                                             .shares_lanes = true,
                                             .secret_specs = secret_specs,
+                                            .has_standby = compute_driver_find(compute->options.driver) ==
+                                                           &compute_libvirt_driver,
                                             .user = compute};
     code = atl_tasks_open(&tasks, &compute->tasks, err);
     if (code != ATL_OK)

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "compute.h"
+#include "drivers/driver.h"
+#include "stream/stream.h"
 
 static struct compute_options options = {.driver = "libvirt",
                                          .libvirt_uri = "qemu:///system",
@@ -58,6 +60,7 @@ static void stop(void *self)
 
 int main(int argc, char **argv)
 {
+    static atl_standby_step_fn *const standby_steps[] = {compute_libvirt_preload, atl_stream_preload, NULL};
     size_t task_count = 0;
     compute_attach_modules();
     const struct atl_task_type *tasks = compute_task_types(&task_count);
@@ -68,6 +71,7 @@ int main(int argc, char **argv)
                                          .option_count = ATL_COUNT(program_options),
                                          .tasks = tasks,
                                          .task_count = task_count,
+                                         .standby_steps = standby_steps,
                                          .start = start,
                                          .stop = stop},
         argc, argv);

@@ -127,6 +127,9 @@ struct compute_driver {
 extern const struct compute_driver compute_libvirt_driver;
 extern const struct compute_driver compute_fake_driver;
 
+/* Loads and initialises libvirt before its first use, if it is installed. */
+void compute_libvirt_preload(void);
+
 /* Returns the driver with this name, or NULL. */
 const struct compute_driver *compute_driver_find(const char *name);
 

@@ -1,5 +1,6 @@
 /* Virtual machines as transient libvirt domains. */
 #include <dirent.h>
+#include <dlfcn.h>
 #include <glob.h>
 #include <json-c/json.h>
 #include <pthread.h>
@@ -40,6 +41,12 @@ static void init_library(void)
 {
     (void)virInitialize(); /* virConnectOpen() reports a failure */
     virSetErrorFunc(NULL, ignore_error);
+}
+
+void compute_libvirt_preload(void)
+{
+    if (dlopen(LIBVIRT_QEMU, RTLD_LAZY) != NULL) /* it needs LIBVIRT */
+        init_library();
 }
 
 static void init_event_loop(void)
