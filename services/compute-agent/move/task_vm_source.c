@@ -623,7 +623,6 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
         atl_task_log(worker->task, "the guest was paused for %" PRId64 " ms",
                      (atl_clock_monotonic() - source->stopped_at) / ATL_MS);
     clean_up_source(source);
-    atl_task_progress(worker->task, 1, "done");
     atl_task_log(worker->task, "VM %" PRIu32 " is on node '%s' after %.1f s", worker->spec->vmid,
                  worker->spec->move->peer, (double)(atl_clock_monotonic() - began) / ATL_SECOND);
     return ATL_OK;

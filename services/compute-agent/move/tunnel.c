@@ -18,6 +18,7 @@
 enum { PIPES_MAX = 64, BACKLOG = 16 };
 
 static const atl_ns connect_within = 20 * ATL_SECOND;
+static const atl_ns short_pause = 20 * ATL_MS;
 
 struct pipe_end {
     struct compute_move_tunnel *tunnel;
@@ -31,12 +32,13 @@ struct compute_move_tunnel {
     atomic_bool closing;
     struct atl_stream_count count;
     struct pipe_end pipes[PIPES_MAX];
-    size_t pipe_count; /* owned by the accepting thread until it is joined */
+    atomic_size_t pipe_count; /* only the accepting thread changes it */
     /* source */
     struct atl_stream_offer offer;
     char channel[ATL_STREAM_CHANNEL_MAX + 1];
     char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
     int listener;
+    bool has_seen_close;
     /* target */
     struct atl_stream_server *server;
     char dir[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
@@ -69,9 +71,10 @@ static void add_pipe(struct compute_move_tunnel *tunnel, struct atl_stream *stre
         (void)close(fd); /* QEMU sees it closed */
         return;
     }
-    struct pipe_end *end = &tunnel->pipes[tunnel->pipe_count++];
+    struct pipe_end *end = &tunnel->pipes[tunnel->pipe_count];
     *end = (struct pipe_end){.tunnel = tunnel, .stream = stream, .fd = fd};
     start_thread(&end->thread, pump_pipe, end);
+    tunnel->pipe_count++;
 }
 
 static struct compute_move_tunnel *tunnel_new(void)
@@ -145,6 +148,14 @@ enum atl_code compute_move_tunnel_out(const struct atl_stream_offer *offer, cons
     start_thread(&tunnel->thread, accept_qemu, tunnel);
     *ret_tunnel = tunnel;
     return ATL_OK;
+}
+
+void compute_move_tunnel_wait_close(struct compute_move_tunnel *tunnel, atl_ns timeout)
+{
+    const bool is_open = tunnel->pipe_count > 0 && !tunnel->has_seen_close;
+    struct pollfd end = {.fd = is_open ? tunnel->pipes[0].fd : -1, .events = POLLRDHUP};
+    if (poll(&end, 1, (int)((is_open ? timeout : short_pause) / ATL_MS)) > 0)
+        tunnel->has_seen_close = true;
 }
 
 /* --- target --- */

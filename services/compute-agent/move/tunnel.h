@@ -32,6 +32,11 @@ ATL_MUST_CHECK enum atl_code compute_move_tunnel_control(struct compute_move_tun
 
 /* Returns the number of bytes sent to the target so far. */
 uint64_t compute_move_tunnel_sent(const struct compute_move_tunnel *tunnel);
+/*
+ * Waits until QEMU closes its first connection, a signal arrives or the timeout passes. Before QEMU has
+ * connected, and after a call has seen the close, it pauses for 20 ms.
+ */
+void compute_move_tunnel_wait_close(struct compute_move_tunnel *tunnel, atl_ns timeout);
 /* Aborts all connections and joins the threads. *tunnel may be NULL. */
 void compute_move_tunnel_close(struct compute_move_tunnel **tunnel);
 

@@ -11,6 +11,7 @@
 
 static const atl_ns poll_period = 20 * ATL_MS;
 static const atl_ns quick_poll_period = 3 * ATL_MS; /* while the guest is paused */
+static const atl_ns slow_poll_period = 200 * ATL_MS;
 static const atl_ns log_period = 2 * ATL_SECOND;
 
 static enum atl_code check_not_stopped(const struct compute_move_source *source, struct atl_error *err)
@@ -272,22 +273,23 @@ static enum atl_code adapt_downtime(struct compute_move_source *source,
     return set_parameter(source, "downtime-limit", desired_ms, err);
 }
 
+static bool has_status(const struct compute_qmp_migration *state, const char *status)
+{
+    return strcmp(state->status, status) == 0;
+}
+
 static void report_progress(struct compute_move_source *source, const struct compute_qmp_migration *state,
                             bool line)
 {
     struct atl_task *task = source->worker.task;
     double base = any_mirror(source) ? 0.7 : 0;
     double done = state->total > 0 ? 1 - (double)state->remaining / (double)state->total : 0;
-    atl_task_progress(task, base + (0.99 - base) * done, "memory: %.0f MiB sent, %.0f of %.0f MiB remain",
-                      mib(state->transferred), mib(state->remaining), mib(state->total));
+    if (!has_status(state, "completed")) /* the guest is paused, and the write may take milliseconds */
+        atl_task_progress(task, base + (0.99 - base) * done, "memory: %.0f MiB sent, %.0f of %.0f MiB remain",
+                          mib(state->transferred), mib(state->remaining), mib(state->total));
     if (line)
         atl_task_log(task, "memory: %.0f MiB sent, %.1f MiB/s, %.0f of %.0f MiB remain",
                      mib(state->transferred), mib(state->bytes_s), mib(state->remaining), mib(state->total));
-}
-
-static bool has_status(const struct compute_qmp_migration *state, const char *status)
-{
-    return strcmp(state->status, status) == 0;
 }
 
 /* Reacts to the migration status. *ret_done: everything has been sent. */
@@ -323,6 +325,8 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
 {
     uint32_t downtime_ms = downtime_of(source);
     atl_ns logged_at = 0;
+    /* A query slows QEMU down. Its connection shows the end, but not the pause before the switchover. */
+    const atl_ns period = any_mirror(source) ? poll_period : slow_poll_period;
     enum atl_code code = any_mirror(source) ? mirror_disks(source, err) : ATL_OK;
     if (code == ATL_OK)
         code = start_memory(source, err);
@@ -330,6 +334,7 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
         compute_crash_at(source->worker.task, COMPUTE_CRASH_VM_SENDING);
     for (bool done = false; code == ATL_OK && !done;) {
         struct compute_qmp_migration state = {0};
+        compute_move_tunnel_wait_close(source->ram, period);
         code = compute_qmp_read_migration(&source->worker, &state, err);
         if (code == ATL_OK)
             code = handle_state(source, &state, &downtime_ms, &done, err);
@@ -340,8 +345,6 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
         bool line = done || atl_clock_monotonic() - logged_at > log_period;
         logged_at = line ? atl_clock_monotonic() : logged_at;
         report_progress(source, &state, line);
-        if (!done)
-            atl_task_pause(source->worker.task, poll_period);
     }
     return code;
 }
