@@ -12,7 +12,8 @@
 #include "pure/arena.h"
 
 enum { CONTROL_FD = 3, FOLDER_ARGUMENT = 2, ARGUMENTS_MAX = 16 }; /* the task's lock replaces CONTROL_FD */
-#define START_DELAY (100 * ATL_MS) /* the first steps of the last task go first */
+#define START_DELAY (100 * ATL_MS) /* leaves the processors to the first steps of a task */
+#define SERIES_GAP  (500 * ATL_MS) /* in a series of tasks, the next one may come before that delay ends */
 #define IDLE_TIME   ATL_MINUTE
 #define NO_FOLDER   "(standby)"
 
@@ -23,6 +24,7 @@ struct atl_standby {
     struct atl_timer *timer; /* starts the process, or ends it */
     struct atl_process *process;
     int control;
+    atl_ns taken_at;
 };
 
 /* --- the agent --- */
@@ -100,7 +102,10 @@ struct atl_process *atl_standby_take(struct atl_standby *standby, const char *di
         atl_process_set_callback(process, fn, user);
     }
     reset(standby);
-    standby->timer = atl_loop_timer(standby->loop, START_DELAY, 0, on_start_due, standby);
+    const atl_ns now = atl_clock_monotonic();
+    const atl_ns delay = now - standby->taken_at < SERIES_GAP ? 0 : START_DELAY;
+    standby->taken_at = now;
+    standby->timer = atl_loop_timer(standby->loop, delay, 0, on_start_due, standby);
     return process;
 }
 
