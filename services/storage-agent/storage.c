@@ -192,6 +192,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .lanes = lanes,
                                       .lane_count = ATL_COUNT(lanes),
                                       .shares_lanes = true,
+                                      .has_standby = true,
                                       .secret_specs = secret_specs,
                                       .user = agent};
     storage_driver_set_node(program->node);
