@@ -279,7 +279,14 @@ const struct compute_snapshot_hooks compute_vm_snapshot_hooks = {.check = check_
 enum atl_code compute_vm_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
                                        struct atl_error *err)
 {
-    return compute_vm_run_operation(task, spec, size, &compute_snapshot_operation, err);
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    struct compute_operation operation = compute_snapshot_operation;
+    const enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    if (code != ATL_OK)
+        return code;
+    /* Only the memory needs a volume. The search for new volumes lists all storages twice. */
+    operation.creates_volumes = worker.spec->operation->vmstate;
+    return compute_vm_operate(&worker, &operation, err);
 }
 
 enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
