@@ -49,7 +49,8 @@ enum atl_code compute_move_source_receive_message(struct compute_move_source *so
         if (strcmp(message->kind, "refused") == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "target node: %s",
                             message->error != NULL ? message->error : "unknown error");
-        if (strcmp(message->kind, kind) != 0)
+        const bool is_early = strcmp(kind, "committed") == 0 && strcmp(message->kind, "owned") == 0;
+        if (strcmp(message->kind, kind) != 0 && !is_early)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
         *ret_message = message;
         return ATL_OK;
@@ -425,6 +426,14 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
 
 /* --- handover --- */
 
+static void report_resume_error(struct compute_move_source *source,
+                                const Atoll__Qemu__V1__MigrationMessage *answer)
+{
+    if (answer->error != NULL)
+        atl_task_warn(source->worker.task, "the target node owns the guest, but has not resumed it: %s",
+                      answer->error);
+}
+
 enum atl_code compute_move_source_hand_over(struct compute_move_source *source, struct atl_error *err)
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
@@ -432,8 +441,10 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
     pb_qemu_migration_message_set_epoch(&message, source->worker.guest.file.revision.epoch);
     pb_qemu_migration_message_set_number(&message, source->worker.guest.file.revision.number);
     pb_qemu_migration_message_set_stay_paused(&message, !source->was_running);
-    if (source->input.running && !is_remote(source))
+    if (source->input.running && !is_remote(source)) {
         message.connections = compute_move_read_connections(&source->worker);
+        pb_qemu_migration_message_set_wants_owned(&message, true); /* an older target ignores it */
+    }
     enum atl_code code = compute_move_send_message(&source->link, "commit", &message, err);
     if (code == ATL_OK)
         code = compute_move_source_receive_message(source, "committed", true, &answer, err);
@@ -441,10 +452,25 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
         return code;
     atl_assert(answer != NULL);
     source->committed = true;
-    if (answer->error != NULL)
-        atl_task_warn(source->worker.task, "the target node owns the guest, but has not resumed it: %s",
-                      answer->error);
+    source->is_resuming = strcmp(answer->kind, "owned") == 0;
+    source->resumed_at = atl_clock_monotonic();
+    report_resume_error(source, answer);
     return ATL_OK;
+}
+
+static void wait_for_resume(struct compute_move_source *source)
+{
+    const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
+    struct atl_error error = {0};
+    if (compute_move_source_receive_message(source, "committed", true, &answer, &error) != ATL_OK) {
+        atl_task_warn(source->worker.task,
+                      "the target node owns the guest, but did not confirm the handover: %s", error.text);
+        source->resumed_at = 0;
+        return;
+    }
+    atl_assert(answer != NULL);
+    source->resumed_at += (atl_ns)answer->resume_ms * ATL_MS;
+    report_resume_error(source, answer);
 }
 
 /* Removes the process, the old volumes and the run folder after the handover. */
@@ -454,6 +480,11 @@ static void clean_up_source(struct compute_move_source *source)
     struct atl_error error = {0};
     if (compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot stop the guest's process on the source node: %s", error.text);
+    if (source->is_resuming) /* the exit of QEMU takes as long as the resume, so they overlap */
+        wait_for_resume(source);
+    if (source->stopped_at != 0 && source->resumed_at != 0)
+        atl_task_log(worker->task, "the guest was paused for %" PRId64 " ms",
+                     (source->resumed_at - source->stopped_at) / ATL_MS);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_ENDED);
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
@@ -620,9 +651,6 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
         report_failure(source, err);
     if (code != ATL_OK)
         return source->locked ? resolve_failure(source, code, err) : code;
-    if (source->stopped_at != 0)
-        atl_task_log(worker->task, "the guest was paused for %" PRId64 " ms",
-                     (atl_clock_monotonic() - source->stopped_at) / ATL_MS);
     clean_up_source(source);
     atl_task_log(worker->task, "VM %" PRIu32 " is on node '%s' after %.1f s", worker->spec->vmid,
                  worker->spec->move->peer, (double)(atl_clock_monotonic() - began) / ATL_SECOND);

@@ -18,8 +18,10 @@ struct compute_move_source {
     bool was_running;                               /* neither stopped nor paused */
     bool locked;                                    /* the file may have `lock: migrate` */
     bool committed;
+    bool is_resuming;                  /* the target has sent `owned`, but not `committed` */
     int64_t replica_time;              /* of the last update of the replica */
     atl_ns stopped_at;                 /* start of the downtime; 0: none */
+    atl_ns resumed_at;                 /* its end; 0: unknown */
     Atoll__Qemu__V1__Rename **renames; /* only between clusters */
     size_t rename_count;
 };

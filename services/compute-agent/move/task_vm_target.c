@@ -37,6 +37,7 @@ struct target {
     bool started;                  /* this worker started a QEMU process */
     bool takes_bitmaps;
     bool committed;
+    uint32_t resume_ms;
     bool may_own; /* the result of the handover is unknown */
 };
 
@@ -515,6 +516,7 @@ static void send_result(struct target *target, const char *kind, const char *err
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     struct atl_error failure = {0};
     message.error = error != NULL ? atl_arena_strdup(&target->worker.arena, error) : NULL;
+    pb_qemu_migration_message_set_resume_ms(&message, target->resume_ms);
     if (compute_move_send_message(&target->link, kind, &message, &failure) != ATL_OK)
         atl_task_log(target->worker.task, "cannot notify the source node: %s", failure.text);
 }
@@ -527,8 +529,10 @@ static enum atl_code resume_guest(struct compute_vm_task *worker, struct atl_err
 static enum atl_code confirm_handover(struct target *target, bool resumes, struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
+    const atl_ns began = atl_clock_monotonic();
     const enum atl_code code =
         resumes ? compute_move_retry(worker, resume_guest, COMPUTE_MOVE_RETRY_TIME, err) : ATL_OK;
+    target->resume_ms = (uint32_t)((atl_clock_monotonic() - began) / ATL_MS);
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
     if (resumes && code == ATL_OK) /* the source cleans up meanwhile */
@@ -560,6 +564,8 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     target->committed = true;
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_OWNED);
     atl_task_log(worker->task, "this node owns the guest");
+    if (message->wants_owned)
+        send_result(target, "owned", NULL);
     code = confirm_handover(target, running && !(message->has_stay_paused && message->stay_paused), err);
     struct atl_error error = {0};
     if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
