@@ -52,6 +52,7 @@ struct atl_loop {
     size_t timers;
     size_t heap_capacity;
     uint64_t next_order;
+    struct atl_timer *heartbeat; /* also in the heap; may be NULL */
     atl_ns now;
     int epoll_fd;
     int signal_fd;
@@ -321,12 +322,35 @@ void atl_timer_free(struct atl_timer *timer)
 {
     if (timer == NULL)
         return;
+    if (timer->loop->heartbeat == timer)
+        timer->loop->heartbeat = NULL;
     if (timer->firing) {
         timer->dead = true;
         return;
     }
     heap_remove(timer->loop, timer->heap_index);
     free(timer);
+}
+
+struct atl_timer *atl_loop_heartbeat(struct atl_loop *loop, atl_ns period_ns, atl_timer_fn *fn, void *user)
+{
+    atl_assert(loop->heartbeat == NULL);
+    atl_assert(period_ns > 0);
+    loop->heartbeat = atl_loop_timer(loop, 0, period_ns, fn, user);
+    return loop->heartbeat;
+}
+
+void atl_loop_note_progress(struct atl_loop *loop)
+{
+    struct atl_timer *timer = loop->heartbeat;
+    if (timer == NULL || timer->firing)
+        return;
+    const atl_ns now = atl_clock_monotonic();
+    if (now < timer->due)
+        return;
+    timer->due = now + timer->period;
+    heap_down(loop, timer->heap_index);
+    timer->fn(timer->user);
 }
 
 static void fire_due(struct atl_loop *loop)
@@ -337,6 +361,7 @@ static void fire_due(struct atl_loop *loop)
         heap_remove(loop, 0);
         timer->firing = true;
         timer->fn(timer->user);
+        atl_loop_note_progress(loop);
         timer->firing = false;
         if (timer->period == 0 || timer->dead) {
             free(timer);
@@ -366,6 +391,7 @@ static bool serve_zmq(struct atl_loop *loop)
         atl_ns end = atl_clock_monotonic() + SOCKET_TIME;
         while (!watch->dead && !spent && watch->is_readable(watch->socket)) {
             watch->fn(watch->user, ATL_READ);
+            atl_loop_note_progress(loop);
             served++;
             spent = served == MESSAGES_PER_ROUND || atl_clock_monotonic() >= end;
         }
@@ -421,6 +447,7 @@ void atl_loop_step(struct atl_loop *loop, atl_ns wait_ns)
             atl_watch_touch(watch);
         else if (!watch->dead)
             watch->fn(watch->user, ready_bits(events[i].events));
+        atl_loop_note_progress(loop);
     }
     (void)serve_zmq(loop);
     fire_due(loop);

@@ -60,6 +60,14 @@ struct atl_timer *atl_loop_timer(struct atl_loop *loop, atl_ns delay_ns, atl_ns 
                                  void *user);
 void atl_timer_free(struct atl_timer *timer); /* NULL is fine; not after a one-shot timer has fired */
 
+/*
+ * A periodic timer that begins at once. It also fires between the callbacks of a round, so only a single
+ * blocked callback can delay it. A loop has at most one, and fn must not use the loop.
+ */
+struct atl_timer *atl_loop_heartbeat(struct atl_loop *loop, atl_ns period_ns, atl_timer_fn *fn, void *user);
+/* Fires the heartbeat if it is due. A callback with many steps calls it after each step that succeeded. */
+void atl_loop_note_progress(struct atl_loop *loop);
+
 /* Monotonic and wall-clock time, for shells. */
 atl_ns atl_clock_monotonic(void);
 atl_ns atl_clock_boot(void);

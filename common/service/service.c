@@ -182,8 +182,8 @@ static void start_watchdog(struct instance *instance)
     uint64_t timeout_us = 0;
     if (text != NULL && atl_uint_from_text(text, &timeout_us) && timeout_us > 0 &&
         timeout_us < INT64_MAX / ATL_US)
-        instance->watchdog = atl_loop_timer(instance->program.loop, 0, (atl_ns)timeout_us * ATL_US / 2,
-                                            notify_systemd_watchdog, NULL);
+        instance->watchdog = atl_loop_heartbeat(instance->program.loop, (atl_ns)timeout_us * ATL_US / 2,
+                                                notify_systemd_watchdog, NULL);
 }
 
 /* Emptied, not removed: the folder may belong to root, and a file removed here could be the next instance's.

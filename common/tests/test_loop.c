@@ -1,6 +1,7 @@
 /* The event loop: timers in order, descriptors, ZeroMQ sockets, removal inside callbacks. */
 #include "atl_test.h"
 
+#include <string.h>
 #include <unistd.h>
 #include <zmq.h>
 
@@ -152,6 +153,56 @@ static void costly_messages_are_spread_over_rounds(void **state)
     zmq_ctx_term(context);
 }
 
+static void count_beat(void *user)
+{
+    ((struct log *)user)->count++;
+}
+
+/* Lasts until the heartbeat is due, and records that one has come since the previous step. */
+static void take_long(void *user)
+{
+    struct log *log = user;
+    log->text[strlen(log->text)] = log->count > 0 ? '+' : '-';
+    log->count = 0;
+    for (const atl_ns end = atl_clock_monotonic() + 2 * ATL_MS; atl_clock_monotonic() < end;)
+        continue;
+}
+
+static void read_long(void *user, unsigned int events)
+{
+    (void)events;
+    take_long(user);
+}
+
+static void take_two_steps(void *user)
+{
+    take_long(user);
+    atl_loop_note_progress(((struct log *)user)->loop);
+    take_long(user);
+}
+
+static void the_heartbeat_goes_on_during_a_long_round(void **state)
+{
+    (void)state;
+    int fds[2];
+    assert_int_equal(pipe(fds), 0);
+    assert_int_equal(write(fds[1], "x", 1), 1);
+    struct log log = {.loop = atl_loop_new(), .count = 1};
+    log.timer = atl_loop_heartbeat(log.loop, ATL_MS, count_beat, &log);
+    (void)atl_loop_fd(log.loop, fds[0], ATL_READ, read_long, &log);
+    (void)atl_loop_fd(log.loop, fds[1], ATL_WRITE, read_long, &log);
+    (void)atl_loop_timer(log.loop, 0, 0, take_long, &log);
+    (void)atl_loop_timer(log.loop, 0, 0, take_two_steps, &log);
+    atl_loop_step(log.loop, 0);
+    assert_string_equal(log.text, "+++++");
+    atl_timer_free(log.timer);
+    atl_loop_step(log.loop, 0);
+    assert_string_equal(log.text, "++++++-");
+    atl_loop_free(log.loop);
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+}
+
 static void set_flag(void *user)
 {
     *(bool *)user = true;
@@ -182,6 +233,7 @@ int main(void)
         cmocka_unit_test(a_wait_ends_with_its_condition_or_its_timeout),
         cmocka_unit_test(timers_fire_by_time_then_by_creation),
         cmocka_unit_test(a_periodic_timer_may_free_itself),
+        cmocka_unit_test(the_heartbeat_goes_on_during_a_long_round),
         cmocka_unit_test(costly_messages_are_spread_over_rounds),
         cmocka_unit_test(a_descriptor_is_served_until_its_watch_is_freed),
         cmocka_unit_test(all_messages_of_a_burst_arrive_though_the_descriptor_is_edge_triggered),
