@@ -302,7 +302,11 @@ enum atl_code compute_task_begin_internal(struct compute_agent *compute, const c
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
     const struct atl_task_start start = {
         .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
-    return atl_task_start(compute->tasks, &start, ret_upid != NULL ? ret_upid : upid, err);
+    const enum atl_code code =
+        atl_task_start(compute->tasks, &start, ret_upid != NULL ? ret_upid : upid, err);
+    if (code == ATL_OK) /* a sweep starts a task for each guest in one callback */
+        atl_loop_note_progress(compute->loop);
+    return code;
 }
 
 const char *compute_datacenter_text(const struct compute_agent *compute)
