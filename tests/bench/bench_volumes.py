@@ -15,12 +15,18 @@ from support.node import NodeEnv
 from support.storage_lab import StorageLab
 
 HERE = Path(__file__).parent
-MACHINE = """set -e
-modprobe zfs; truncate -s 1G /srv/bench.zfs /srv/bench.lvm; zpool create bench /srv/bench.zfs
-vgcreate bench $(losetup -f --show /srv/bench.lvm); lvcreate -L 600M -T bench/thin
-pvesm add zfspool zfspool --pool bench --sparse 1 --nodes l1
-pvesm add lvmthin lvmthin --vgname bench --thinpool thin --nodes l1
-"""
+# The place of each type, and its setup. LVM comes last: its reports open all zvols, which `zfs destroy` then finds busy.
+TYPES = {
+    "zfspool": ("bench", "modprobe zfs; truncate -s 1G /srv/bench.zfs; zpool create bench /srv/bench.zfs\n"
+                "pvesm add zfspool zfspool --pool bench --sparse 1"),
+    "lvmthin": ("data/thin", "pvesm remove zfspool; zpool export bench; truncate -s 1G /srv/bench.lvm\n"
+                "vgcreate data $(losetup -f --show /srv/bench.lvm); lvcreate -L 600M -T data/thin\n"
+                "pvesm add lvmthin lvmthin --vgname data --thinpool thin"),
+}
+
+
+class BenchLab(StorageLab):
+    SLOW_CLOCK = 0.1  # in real time, fifty emulated workers cannot even connect to the bus within its deadline
 
 
 def measure_btrfs(clean_up: contextlib.ExitStack) -> int:
@@ -36,14 +42,16 @@ def measure_btrfs(clean_up: contextlib.ExitStack) -> int:
 
 def measure_in_lab(lab: Lab) -> int:
     machine = lab.machine(1)
-    machine.run(MACHINE, timeout=600)
     for name in ("measure.py", "volume_times.py"):
         machine.run(f"cat >/srv/{name}", text_in=(HERE / name).read_text())
-    output = "".join(machine.run(f"python3 /srv/volume_times.py l1 {kind} {kind} {place} 2>&1 || echo failed", timeout=3000,
-                                 text_in=lab.state["tokens"]["l1"])
-                     for kind, place in (("zfspool", "bench"), ("lvmthin", "bench/thin")))
-    print(output)
-    return 1 if "failed" in output else 0
+    worst = 0
+    for kind, (place, setup) in TYPES.items():
+        machine.run(f"set -e; {setup}", timeout=600)
+        code, output, _ = machine.agent.run(f"POLL_S=0.02 python3 /srv/volume_times.py l1 {kind} {kind} {place} 2>&1",
+                                            text_in=lab.state["tokens"]["l1"], timeout=3000)
+        print(output, flush=True)
+        worst = max(worst, code)
+    return worst
 
 
 def main() -> int:
@@ -51,9 +59,9 @@ def main() -> int:
     with contextlib.ExitStack() as clean_up:
         if sys.argv[2:] != ["lab"]:
             return measure_btrfs(clean_up)
-        lab = StorageLab(f"lab{os.getpid()}", sys.argv[1])
+        lab = BenchLab(f"lab{os.getpid()}", sys.argv[1])
         clean_up.callback(lab.down)
-        lab.up(1)
+        lab.up(1, slow_clocks=True)
         return measure_in_lab(lab)
 
 

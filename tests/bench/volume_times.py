@@ -15,6 +15,7 @@ from typing import Any
 from measure import Client, missed, report
 
 ROUNDS, CLONES = 7, 50
+POLL_S = float(os.environ.get("POLL_S", 0.005))
 # {0} is the place, {1} the round, and {2} the volume group. Each command ends when its change is durable.
 PEERS = {
     "btrfs": {"create": "btrfs subvolume create {0}/peer{1} && truncate -s 16M {0}/peer{1}/disk && btrfs filesystem sync {0}",
@@ -35,7 +36,7 @@ def time_ms(action: Callable[..., Any], *arguments: str) -> float:
 
 
 def shell(command: str) -> None:
-    subprocess.run(command, shell=True, check=True, capture_output=True)
+    subprocess.run(command, shell=True, check=True, stdout=subprocess.DEVNULL)
 
 
 class Node:
@@ -43,22 +44,28 @@ class Node:
         self.name = name
         self.client = Client(os.environ.get("ADDRESS", "127.0.0.1"), 8006, ssl._create_unverified_context(), token)
 
+    def begin(self, method: str, path: str) -> Any:
+        return self.client.call(method, f"/nodes/{self.name}/{path}")
+
     def call(self, method: str, path: str) -> None:
-        answer = self.client.call(method, f"/nodes/{self.name}/{path}")
+        answer = self.begin(method, path)
         if str(answer).startswith("UPID:"):
-            self.client.wait(self.name, answer, 0.005)
+            self.client.wait(self.name, answer, POLL_S)
 
 
 def main(name: str, storage: str, kind: str, place: str) -> int:
     token = sys.stdin.read().strip()
     node = Node(name, token)
+    plain = 1000 * (1 + list(PEERS).index(kind))  # each type has its own guests, which stay
+    template, clones = plain + 1, range(plain + 100, plain + 100 + CLONES)
     disk = "900%2Fvm-900-disk-{}.raw" if kind == "btrfs" else "vm-900-disk-{}"
     changes = {"create": ("POST", f"storage/{storage}/content?vmid=900&size=16M&filename={disk.split('%2F')[-1]}"),
-               "snapshot": ("POST", "qemu/800/snapshot?snapname=snap{}"), "clone": ("POST", "qemu/801/clone?newid=81{}"),
+               "snapshot": ("POST", f"qemu/{plain}/snapshot?snapname=snap{{}}"),
+               "clone": ("POST", f"qemu/{template}/clone?newid={plain // 10 + 1}{{}}"),
                "delete": ("DELETE", f"storage/{storage}/content/{disk}")}
-    for vmid in (800, 801):
+    for vmid in (plain, template):
         node.call("POST", f"qemu?vmid={vmid}&scsi0={storage}:0.015625")
-    node.call("POST", "qemu/801/template")
+    node.call("POST", f"qemu/{template}/template")
     for change, (method, path) in changes.items():
         node.client.renew()
         pairs = [(time_ms(node.call, method, path.format(number)),
@@ -69,11 +76,13 @@ def main(name: str, storage: str, kind: str, place: str) -> int:
         report(f"{kind} {change}: ratio", ours / theirs, "x", 1.2)
     began = time.perf_counter()
     with concurrent.futures.ThreadPoolExecutor(CLONES) as pool:
-        list(pool.map(lambda vmid: Node(name, token).call("POST", f"qemu/801/clone?newid={vmid}"), range(820, 820 + CLONES)))
-    report(f"{kind}: {CLONES} linked clones at once", time.perf_counter() - began, "s")
+        upids = list(pool.map(lambda vmid: Node(name, token).begin("POST", f"qemu/{template}/clone?newid={vmid}"), clones))
     node.client.renew()
-    for vmid in (*range(820, 820 + CLONES), *range(810, 810 + ROUNDS), 801, 800):
-        node.call("DELETE", f"qemu/{vmid}")
+    for upid in upids:  # fifty clients that poll would take more processor time than the clones
+        node.client.wait(name, upid, POLL_S)
+    report(f"{kind}: {CLONES} linked clones at once", time.perf_counter() - began, "s")
+    owners = [row["vmid"] for row in node.begin("GET", f"storage/{storage}/content")]
+    assert sorted(vmid for vmid in owners if vmid in clones) == list(clones), owners
     return 1 if missed else 0
 
 

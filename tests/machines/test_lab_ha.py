@@ -11,7 +11,7 @@ import unittest
 import support_path  # noqa: F401
 from support.deploy import guests
 from support.ha_status import HaStatus
-from support.lab import SLOW_CLOCK, UNITS, Lab
+from support.lab import UNITS, Lab
 from support.lab_machine import MachineError, Monitor
 from support.skips import require_root
 from support.wait import wait_until
@@ -19,7 +19,7 @@ from support.wait import wait_until
 CT = 300
 SID = f"ct:{CT}"
 TICK_MS = 1000  # with the slow clocks, all times are eight times the default ones
-LEASE_S = round(14 * TICK_MS / 1000 / SLOW_CLOCK)  # real time
+LEASE_S = round(14 * TICK_MS / 1000 / Lab.SLOW_CLOCK)  # real time
 TIMEOUT_S = 240
 UP_S = 600
 

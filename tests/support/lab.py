@@ -17,7 +17,6 @@ from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, 
 from .wait import wait_until
 
 DEFAULT_BUILD = os.path.join(TOP, "build", "release")
-SLOW_CLOCK = 0.25  # seconds of a machine for each real one
 UNITS = ["atoll-config-store", "atoll-compute-agent", "atoll-storage-agent", "atoll-sdn-agent", "atoll-watchdog",
          "atoll-ha-lrm", "atoll-ha-crm", "atoll-backup-agent", "atoll-api-gateway", "atoll-storage-worker",
          "atoll-network-apply", "atoll-config-fs"]
@@ -32,6 +31,7 @@ class Lab:
     IMAGE = lab_image.FULL
     MEMORY_MIB = 1536
     SPARE_DISKS = 0
+    SLOW_CLOCK = 0.25  # with slow_clocks: seconds of a machine for each real one
     SETTINGS = "WATCHDOG_OPTIONS=--device identity:i6300ESB\n"
 
     def __init__(self, name: str = "lab", build_dir: str | None = None, persistent: bool = False,
@@ -108,7 +108,7 @@ class Lab:
         self.state = {"machines": count, "port": free_port(), "tokens": {}, "password": secrets.token_urlsafe(15),
                       "release": self.release}
         if slow_clocks:
-            self.state["clock"] = (time.time(), SLOW_CLOCK)
+            self.state["clock"] = (time.time(), self.SLOW_CLOCK)
         self.save()
         self.prepare()
         log(f"lab: booting {count} machines")
@@ -142,7 +142,7 @@ class Lab:
         for machine in machines:
             manual.follow(machine, "Three nodes")
         first = machines[0]
-        coefficient = 4000 * (SLOW_CLOCK if "clock" in self.state else 1)
+        coefficient = 4000 * (self.SLOW_CLOCK if "clock" in self.state else 1)
         first.run(f"atoll cluster create {name} --link0 {first.address} --token-coefficient {coefficient:.0f}", timeout=600)
         for machine in machines[1:]:
             self.join(first, machine)
