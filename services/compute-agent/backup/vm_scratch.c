@@ -24,7 +24,7 @@ void compute_vm_free_scratch(struct compute_vm_task *worker)
              compute_guest_split_lines(compute_vm_read_note(worker, "scratch"), &worker->arena);
          *name != NULL; name++) {
         if ((*name)[0] == '/')
-            (void)unlink(*name); /* usually it has no name any more */
+            (void)unlink(*name); /* the file is usually unlinked already */
         else
             compute_scratch_free_volume(&worker->guest, *name);
     }

@@ -303,7 +303,7 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
     return ATL_OK;
 }
 
-/* Errors are no news here: most nodes have no Ceph. */
+/* Ignores errors, because most nodes have no Ceph. */
 static void warn_if_ceph_needs_node(struct bulk *bulk)
 {
     Atoll__Ceph__V1__SafetyRequest request = pb_ceph_safety_request();
