@@ -76,6 +76,7 @@ enum atl_code storage_scratch_create(const struct storage_definition *storage,
                                        .volume = volume->file,
                                        .size_bytes = storage_size_round(size_bytes),
                                        .vmid = volume->vmid,
+                                       .sparse = true,
                                        .folder = volume->format == STORAGE_SUBVOL};
     (void)mkdir(records_folder(&arena), 0700); /* the lock reports a failure */
     ATL_CLOSE_AT_EXIT int folder = open(records_folder(&arena), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

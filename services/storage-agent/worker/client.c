@@ -149,6 +149,7 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     pb_storage_worker_request_set_to(request, call->to);
     pb_storage_worker_request_set_since(request, call->since);
     request->folder = request->has_folder = call->folder;
+    request->sparse = request->has_sparse = call->sparse;
     request->with_snapshots = request->has_with_snapshots = call->with_snapshots;
     request->size_bytes = call->size_bytes;
     request->vmid = call->vmid;

@@ -33,6 +33,7 @@ struct storage_worker_call {
     const char *since;
     int pipe; /* >0: carries a stream; borrowed */
     bool folder;
+    bool sparse;
     bool with_snapshots;
     uint64_t size_bytes;
     uint32_t vmid;

@@ -208,7 +208,7 @@ enum atl_code worker_zfs_create(struct worker_call *call, struct atl_error *err)
     const char *words[9] = {"zfs", "create", "-V",
                             atl_arena_format(call->arena, "%" PRIu64, rounded_size(call))};
     size_t count = 4;
-    if (call->settings->sparse)
+    if (call->settings->sparse || call->in->sparse)
         words[count++] = "-s";
     if (call->settings->blocksize != NULL) {
         words[count++] = "-b";
