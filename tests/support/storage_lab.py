@@ -1,11 +1,30 @@
 """A lab of one machine with the packages of all storage types."""
 import shlex
+import time
 import uuid
 from typing import Any
 
 from . import lab_image
 from .ceph import PORT, Ceph
 from .lab import Lab
+from .rest import Rest
+
+
+class KeptRest(Rest):
+    """Keeps its connection between close requests, because a TLS handshake takes an emulated machine long."""
+
+    def __init__(self, plain: Rest) -> None:
+        super().__init__(plain.url, token=plain.token, timeout=120)
+        self.link, self.used_at = self.connect(), 0.0
+
+    def raw(self, method: str, path: str, body: Any = None, headers: Any = None, timeout: Any = None) -> Any:
+        if time.monotonic() - self.used_at > 5:  # the gateway closes idle connections
+            self.link.close()
+        self.used_at = 0
+        self.link.request(method, "/api2/json" + path, body=body, headers={**self.headers(method), **(headers or {})})
+        answer = self.link.getresponse()
+        data, self.used_at = answer.read(), time.monotonic()
+        return answer.status, answer.reason, dict(answer.getheaders()), data
 
 
 class StorageLab(Lab):
@@ -16,7 +35,7 @@ class StorageLab(Lab):
 
     def do(self, verb: str, path: str, /, **params: Any) -> Any:
         """Waits for the task, if the method starts one. A relative path begins after the node."""
-        rest = self.rest(self.machine(1))
+        rest = KeptRest(self.rest(self.machine(1)))
         answer = getattr(rest, verb)(path if path.startswith("/") else f"/nodes/l1/{path}", **params)
         return rest.wait(answer, 400) if str(answer).startswith("UPID:") else answer
 
