@@ -8,12 +8,15 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
+#include "pure/fnv.h"
 
 #define EXPORT_TIMEOUT (30 * ATL_SECOND)
 
@@ -54,6 +57,19 @@ static const char *pid_path(const struct worker_call *call, const char *path)
     return atl_arena_format(call->arena, "%s,pid", path);
 }
 
+/* QEMU's iSCSI driver refuses the truncation that FUSE asks for. Only the type zfs grows its LUNs. */
+static bool has_monitor(const struct worker_call *call)
+{
+    return strcmp(call->in->type, "zfs") == 0;
+}
+
+/* The name is a hash, because the path of a socket must be short. */
+static const char *monitor_path(const struct worker_call *call, const char *path)
+{
+    const char *name = atl_arena_format(call->arena, "%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, path));
+    return worker_private_path(call, "monitors", name);
+}
+
 static enum atl_code start_export(struct worker_call *call, const char *options, const char *key,
                                   const char *path, struct atl_error *err)
 {
@@ -68,17 +84,22 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
     const char *export = atl_arena_format(
         arena, "type=fuse,id=export,node-name=image,allow-other=on,writable=%s,mountpoint=%s",
         call->in->read_only ? "off" : "on", path);
-    const char *const argv[] = {"qemu-storage-daemon",
-                                "--daemonize",
-                                "--pidfile",
-                                pid_path(call, path),
-                                "--object",
-                                atl_arena_format(arena, "secret,id=key,format=base64,file=%s", key_file),
-                                "--blockdev",
-                                options,
-                                "--export",
-                                export,
-                                NULL};
+    const char *const argv[] = {
+        "qemu-storage-daemon",
+        "--daemonize",
+        "--pidfile",
+        pid_path(call, path),
+        "--object",
+        atl_arena_format(arena, "secret,id=key,format=base64,file=%s", key_file),
+        "--blockdev",
+        options,
+        "--export",
+        export,
+        has_monitor(call) ? "--chardev" : NULL, /* NULL ends the list */
+        atl_arena_format(arena, "socket,id=qmp,server=on,wait=off,path=%s", monitor_path(call, path)),
+        "--monitor",
+        "chardev=qmp",
+        NULL};
     const struct worker_tool tool = {
         .argv = argv, .package = "qemu-system-common", .timeout = EXPORT_TIMEOUT};
     code = worker_run(call, &tool, NULL, err);
@@ -127,13 +148,58 @@ static enum atl_code stop_export(struct worker_call *call, const char *path, str
     return ATL_OK;
 }
 
+/* Sends one command after the greeting. Returns false and sets errno unless it succeeds. */
+static bool run_monitor_command(const char *socket_path, const char *command)
+{
+    static const char greeting[] = "{\"execute\":\"qmp_capabilities\"}";
+    const struct timeval timeout = {.tv_sec = EXPORT_TIMEOUT / ATL_SECOND};
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    char replies[4096] = "";
+    ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    (void)atl_copy(address.sun_path, sizeof address.sun_path, socket_path); /* QEMU refuses a longer path */
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) != 0 ||
+        connect(fd, (const struct sockaddr *)&address, sizeof address) != 0 ||
+        !atl_write_all(fd, greeting, strlen(greeting)) || !atl_write_all(fd, command, strlen(command)))
+        return false;
+    for (size_t length = 0; strstr(replies, "\"error\"") == NULL;) {
+        const char *first = strstr(replies, "\"return\"");
+        if (first != NULL && strstr(first + 1, "\"return\"") != NULL)
+            return true;
+        const ssize_t got = read(fd, replies + length, sizeof replies - 1 - length);
+        if (got <= 0)
+            break;
+        length += (size_t)got;
+    }
+    errno = EIO;
+    return false;
+}
+
+/* The kernel caches the size of the file, so it must ask again. */
+static bool grow_by_monitor(const struct worker_call *call, const char *path, uint64_t size_bytes)
+{
+    struct statx about;
+    const char *command = atl_arena_format(
+        call->arena,
+        "{\"execute\":\"block_resize\",\"arguments\":{\"node-name\":\"image\",\"size\":%" PRIu64 "}}",
+        size_bytes);
+    worker_expect(EXPORT_TIMEOUT);
+    return run_monitor_command(monitor_path(call, path), command) &&
+           statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &about) == 0;
+}
+
+static bool grow_file(const struct worker_call *call, const char *path, uint64_t size_bytes)
+{
+    return has_monitor(call) ? grow_by_monitor(call, path, size_bytes)
+                             : truncate(path, (off_t)size_bytes) == 0;
+}
+
 enum atl_code worker_export_grow(const struct worker_call *call, uint64_t size_bytes, struct atl_error *err)
 {
     const char *path = worker_export_path(call, call->in->volume, NULL);
     struct stat st;
     if (worker_find_mount(call, path) == NULL)
         return ATL_OK;
-    if (stat(path, &st) != 0 || ((uint64_t)st.st_size < size_bytes && truncate(path, (off_t)size_bytes) != 0))
+    if (stat(path, &st) != 0 || ((uint64_t)st.st_size < size_bytes && !grow_file(call, path, size_bytes)))
         return atl_fail(err, ATL_E_IO, NULL, "cannot grow '%s': %s", path, strerror(errno));
     return ATL_OK;
 }
