@@ -7,7 +7,6 @@ import contextlib
 import os
 import shlex
 import sys
-import time
 from typing import Any, NamedTuple, cast
 
 import support_path  # noqa: F401
@@ -20,7 +19,7 @@ from support.lab import Lab
 from support.paths import TOP
 from support.rest import Rest
 from support.skips import require_root
-from support.storage_lab import StorageLab
+from support.storage_lab import KeptRest, StorageLab
 from support.testbed import Testbed
 from support.wait import wait_for_api
 from test_whole_life import remove_guests
@@ -28,9 +27,11 @@ from world import CtWorld, VmWorld, World
 
 TARGET, LUN_TARGET, SERVER = "iqn.2026-01.org.example:tank", "iqn.2026-01.org.example:lun", "10.78.0.1"
 # The VMs boot nothing, so their firmware only halts. A real one would keep the machine's processors busy.
+# ZFS counts each pending write 24 times against a quota, so a small container would wait for a commit after each.
 MACHINE = f"""set -e
 head -c 256K /dev/zero | tr '\\0' '\\364' >/usr/share/seabios/bios-256k.bin
 modprobe -a zfs nfsv4 cifs iscsi_tcp; truncate -s 1G /srv/zfs /srv/lvm /srv/one /srv/two
+echo 1 >/sys/module/zfs/parameters/spa_asize_inflation
 zpool create tank /srv/zfs; zfs create tank/one; zfs create tank/two
 vgcreate data $(losetup -f --show /srv/lvm); lvcreate -L 300M -T data/one; lvcreate -L 300M -T data/two
 for name in one two; do vgcreate $name $(losetup -f --show /srv/$name); done
@@ -84,23 +85,6 @@ LIVES = {
     "iscsidirect": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
 }
 WITH_FILES, WITH_LUN = ("nfs", "cifs"), ("iscsi", "iscsidirect")
-
-
-class KeptRest(Rest):
-    """Keeps its connection between close requests, because a TLS handshake takes an emulated machine long."""
-
-    def __init__(self, plain: Rest) -> None:
-        super().__init__(plain.url, token=plain.token, timeout=120)
-        self.link, self.used_at = self.connect(), 0.0
-
-    def raw(self, method: str, path: str, body: Any = None, headers: Any = None, timeout: Any = None) -> Any:
-        if time.monotonic() - self.used_at > 5:  # the gateway closes idle connections
-            self.link.close()
-        self.used_at = 0
-        self.link.request(method, "/api2/json" + path, body=body, headers={**self.headers(method), **(headers or {})})
-        answer = self.link.getresponse()
-        data, self.used_at = answer.read(), time.monotonic()
-        return answer.status, answer.reason, dict(answer.getheaders()), data
 
 
 class Site:
@@ -194,6 +178,27 @@ def check_driver(storages: LabStorages) -> None:
                                  f"\"$(find /usr -name atoll-storage-driver) /srv/driver /srv/driver\" {settings}"))
 
 
+def check_scratch(site: Site, kind: str) -> None:
+    """A backup and a live restore use scratch volumes, and free them. On ZFS, "two" has no room for a second thick disk."""
+    def check_task(path: str, **params: Any) -> None:
+        upid = rest.post(f"/nodes/l1/{path}", **params)
+        wait_for_api(f"the task of {path}", 900, lambda: not rest.get("/nodes/l1/tasks", source="active"), 2)
+        rest.wait(upid)
+        log = "\n".join(row["t"] for row in rest.get(f"/nodes/l1/tasks/{upid}/log", limit=2000))
+        assert "the scratch space is the volume 'two:" in log, log
+        volumes = site.shell(1, "zfs list -Ho name; lvs --noheadings -o lv_name")
+        assert "scratch" not in volumes and "vm-500-disk" in volumes, volumes
+
+    print(f"--- {kind}, scratch space", flush=True)
+    rest = site.rest(1)
+    site.shell(1, "set -e; qm create 500 --memory 32 --vga none --scsi0 two:0.0625 --start 1; zfs set quota=110M tank/two")
+    check_task("vzdump", vmid=500, storage="archives")
+    archive = rest.get("/nodes/l1/storage/archives/content", vmid=500)[0]["volid"]
+    site.shell(1, "set -e; qm stop 500; qm destroy 500")
+    check_task("qemu", vmid=500, archive=archive, storage="two", **{"live-restore": 1})
+    site.shell(1, f"set -e; qm stop 500; qm destroy 500; pvesm free {archive}; zfs set quota=none tank/two")
+
+
 def add_lun(site: Site, kind: str) -> str:
     """Returns the volume of a LUN that holds zeros."""
     site.shell(1, f"fallocate --punch-hole --length {BLOCKS * BLOCK} /srv/lun.raw")
@@ -213,6 +218,8 @@ def run_lives(site: Site, kind: str) -> None:
             print(f"--- {kind}, {world.kind}", flush=True)
             tell(world, world.create(int(site.rest(1).get("/cluster/nextid"))), story)
             remove_guests(world)
+    if kind in ("zfspool", "lvmthin"):
+        check_scratch(site, kind)
     if not storages.has_files("one"):
         check_driver(storages)
     for name in (*STORAGES, "lun") if kind in WITH_LUN else STORAGES:
@@ -224,7 +231,7 @@ def main() -> None:
     lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     with contextlib.ExitStack() as clean_up:
         clean_up.callback(lab.down)
-        lab.up(1)
+        lab.up(1, slow_clocks=True)
         set_up(Site(lab))
         for kind in sys.argv[1:] or LIVES:
             run_lives(Site(lab), kind)
