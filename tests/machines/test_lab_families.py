@@ -18,6 +18,7 @@ TEMPLATE = os.path.basename(guests.TEMPLATE)
 # The volume group has old data, which must not show through the holes of a copy.
 STORAGES = f"""set -e
 modprobe -a zfs btrfs rbd; truncate -s 1G /srv/moves.zfs /srv/moves.btrfs
+echo 1 >/sys/module/zfs/parameters/spa_asize_inflation  # or each write near a small quota waits for a commit
 head -c 160M /dev/zero | tr '\\0' x >/srv/moves.lvm; truncate -s 400M /srv/moves.lvm
 vgcreate moves $(losetup -f --show /srv/moves.lvm); lvcreate -y -L 120M -n old moves; lvcreate -y -L 160M -T moves/pool
 lvremove -y moves/old; zpool create moves /srv/moves.zfs
@@ -40,11 +41,6 @@ lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
 do, shell = lab.do, lab.shell
 
 
-def setUpModule() -> None:
-    unittest.addModuleCleanup(lab.down)
-    lab.up(1)
-
-
 def tour() -> list[str]:
     """Returns the targets of moves that begin and end on the first family, and join each two in both directions once."""
     left = {name: [other for other in FAMILIES if other != name] for name in FAMILIES}
@@ -61,6 +57,8 @@ def tour() -> list[str]:
 class Moves(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
+        cls.addClassCleanup(lab.down)
+        lab.up(1, slow_clocks=True)  # beside an emulated Ceph, the drivers miss their deadlines in real time
         shell(STORAGES)
         ceph = LabCeph(lab)
         ceph.up()
@@ -96,6 +94,11 @@ class Moves(unittest.TestCase):
 
 
 class Faults(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.addClassCleanup(lab.down)
+        lab.up(1)
+
     def start_writer(self, vmid: int, storage: str, **settings: str | int) -> None:
         shell(f"echo {base64.b64encode(WRITER).decode()} | base64 -d | dd of=/srv/writer{vmid}.raw bs=1M conv=sync")
         do("post", "/storage", storage=storage, content="images", **settings)
