@@ -118,7 +118,8 @@ static enum atl_code check_expansion(struct worker_disks *disks, struct atl_erro
     const char *const argv[] = {"zpool",          "get", "-H", "-o", "value", "feature@raidz_expansion",
                                 disks->job->name, NULL};
     char *state = NULL;
-    if (worker_disks_ask_zfs(disks, argv, &state, NULL) != ATL_OK)
+    /* For a feature that it does not know, ZFS 2.1 succeeds without a state. */
+    if (worker_disks_ask_zfs(disks, argv, &state, NULL) != ATL_OK || state[0] < 'a' || state[0] > 'z')
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
                         "the installed ZFS cannot expand a RAID-Z group; extend the pool with another group");
     if (strncmp(state, "disabled", strlen("disabled")) == 0)
