@@ -152,6 +152,8 @@ static bool receive_one(struct atl_bus_peer *peer)
 {
     zmq_msg_t parts[3];
     int count = atl_bus_receive(peer->socket, parts);
+    if (count > 0)
+        atl_watch_expect_more(peer->watch);
     if (count == 2)
         atl_bus_peer_message(peer, &parts[0], &parts[1]);
     atl_bus_parts_close(parts);

@@ -142,6 +142,8 @@ static void port_ready(void *user, unsigned int events)
     struct atl_bus_port *port = user;
     zmq_msg_t parts[3];
     int count = atl_bus_receive(port->socket, parts);
+    if (count > 0)
+        atl_watch_expect_more(port->watch);
     struct atl_bus_identity from = {0};
     size_t size = zmq_msg_size(&parts[0]);
     if (count == 3 && size > 0 && size <= ATL_BUS_IDENTITY_MAX) {

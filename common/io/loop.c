@@ -26,6 +26,7 @@ struct atl_watch {
     int fd;
     unsigned int events;
     bool pending; /* ZeroMQ: in the list of sockets to check */
+    bool expects_more;
     bool dead;
 };
 
@@ -185,6 +186,11 @@ void atl_watch_touch(struct atl_watch *watch)
         loop->pending = watch;
     loop->pending_last = watch;
     loop->pending_count++;
+}
+
+void atl_watch_expect_more(struct atl_watch *watch)
+{
+    watch->expects_more = true;
 }
 
 static void remove_from_pending(struct atl_watch *watch)
@@ -376,6 +382,14 @@ static void fire_due(struct atl_loop *loop)
 
 /* --- a round --- */
 
+/* A lone message is always followed by a check, because a failed receive would cost as much again. */
+static bool may_have_message(struct atl_watch *watch, int served)
+{
+    const bool is_burst = served > 1 && watch->expects_more;
+    watch->expects_more = false;
+    return is_burst || watch->is_readable(watch->socket);
+}
+
 /*
  * Serves the pending sockets, each up to a message count and a time slice. Returns true if it served any,
  * because their callbacks may have made other sockets ready.
@@ -389,7 +403,7 @@ static bool serve_zmq(struct atl_loop *loop)
         int served = 0;
         bool spent = false;
         atl_ns end = atl_clock_monotonic() + SOCKET_TIME;
-        while (!watch->dead && !spent && watch->is_readable(watch->socket)) {
+        while (!watch->dead && !spent && may_have_message(watch, served)) {
             watch->fn(watch->user, ATL_READ);
             atl_loop_note_progress(loop);
             served++;

@@ -52,6 +52,11 @@ struct atl_watch *atl_loop_fd(struct atl_loop *loop, int fd, unsigned int events
  */
 struct atl_watch *atl_loop_zmq(struct atl_loop *loop, void *socket, atl_ready_fn *fn, void *user);
 void atl_watch_touch(struct atl_watch *watch);
+/*
+ * fn may call this when it has received a message. In a burst, the loop then calls fn again without a check,
+ * so fn must accept an empty socket.
+ */
+void atl_watch_expect_more(struct atl_watch *watch);
 void atl_watch_set(struct atl_watch *watch, unsigned int events);
 void atl_watch_free(struct atl_watch *watch); /* NULL is fine */
 
