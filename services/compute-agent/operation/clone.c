@@ -26,9 +26,9 @@ enum atl_code compute_clone_check_shared(struct compute_clone *clone,
         return code;
     return atl_fail(
         err, ATL_E_STATE, "target",
-        "can't clone to node '%s': %s: storage '%s' is not shared with it; clone on this node, then "
-        "migrate",
-        clone->target, volume->name, storage);
+        "can't clone to node '%s': %s: storage '%s' is not shared with node '%s'; clone on this node, "
+        "then migrate",
+        clone->target, volume->name, storage, clone->target);
 }
 
 static enum atl_code check_target(struct compute_clone *clone, const struct compute_clone_volume *volumes,
