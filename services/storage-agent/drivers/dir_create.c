@@ -273,12 +273,7 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_CLOSE_AT_EXIT int from = -1;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    /* ISO images and templates are world-readable; guest disks are not. A snippet may be a hook script. */
-    const mode_t mode = slot->volume.content == STORAGE_IMAGES ? VOLUME_MODE : 0644;
-    const bool keeps_mode = slot->volume.content == STORAGE_SNIPPETS || slot->volume.format == STORAGE_SUBVOL;
-    if (!keeps_mode && files_fchmod(slot->fd, mode) < 0)
-        return dir_fail(err, "cannot write", slot->volume.name);
-    /* This comes before the folders are opened, because a share that is busy writing may seem to hang. */
+    /* This comes first, because a share that is busy writing may seem to hang. */
     if ((slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) < 0)
         return dir_fail(err, "cannot write", slot->volume.name);
     enum atl_code code = dir_open_root(storage, &root, err);
@@ -290,6 +285,11 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
         return code;
     if (slot->volume.format == STORAGE_SUBVOL)
         return commit_folder(folder, slot, err);
+    /* ISO images and templates are world-readable; guest disks are not. */
+    mode_t mode = slot->volume.content == STORAGE_IMAGES ? VOLUME_MODE : 0644;
+    bool keeps_mode = slot->volume.content == STORAGE_SNIPPETS; /* it may be a hook script */
+    if ((!keeps_mode && files_fchmod(slot->fd, mode) < 0) || fsync(slot->fd) < 0)
+        return dir_fail(err, "cannot write", slot->volume.name);
     if (files_renameat(from, slot->temporary, folder, slot->volume.file) < 0)
         return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
     (void)fsync(folder); /* a name lost in a power failure is noticed and created again */
