@@ -158,9 +158,11 @@ static enum atl_code commit_layer(struct compute_vm_task *worker, struct open_ch
     const bool is_top = at + 1 == chain->info->n_layers || !uses_layer(worker, chain, at + 1);
     if (!uses_layer(worker, chain, at) || (is_top && at + 1 != chain->info->n_layers))
         return atl_fail(err, ATL_E_STATE, NULL, "QEMU has other layers than the storage; restart the VM");
+    const char *const written[] = {chain->info->layers[at - 1]->path, chain->info->layers[at]->path,
+                                   is_top ? NULL : chain->info->layers[at + 1]->path, NULL};
     enum atl_code code =
         worker->driver->volumes->merge_layer(worker->hypervisor, worker->spec->vmid, chain->target,
-                                             is_top ? NULL : chain->info->layers[at]->path, err);
+                                             is_top ? NULL : chain->info->layers[at]->path, written, err);
     compute_crash_at_step(worker->task, "vm-layer-merging");
     if (code == ATL_OK)
         code = wait_for_job(worker, chain->target, is_top, err);

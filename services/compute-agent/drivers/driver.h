@@ -53,7 +53,7 @@ struct compute_volume_driver {
     /* Starts to merge a layer into the one below. path is NULL for the highest, whose job is like a mirror.
      */
     enum atl_code (*merge_layer)(void *self, uint32_t vmid, const char *target, const char *path,
-                                 struct atl_error *err);
+                                 const char *const *layers, struct atl_error *err);
     /* Gives libvirt the key of the volume's network source. It forgets the key when it restarts. */
     enum atl_code (*set_secret)(void *self, const struct compute_volume *volume, struct atl_error *err);
     /* Runs a QMP command that takes a copy of the descriptor: getfd or add-fd. */

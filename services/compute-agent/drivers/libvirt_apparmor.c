@@ -16,10 +16,11 @@
 
 enum { RULES_MAX_BYTES = 1 << 20 };
 
-static bool remove_rules(struct atl_buf *rules, const char *image)
+static bool remove_rules(struct atl_buf *rules, const char *image, bool is_denial)
 {
     ATL_FREE_AT_EXIT char *path = realpath(image, NULL);
-    ATL_FREE_AT_EXIT char *rule = atl_format("  \"%s\" rwk,\n", path != NULL ? path : image);
+    ATL_FREE_AT_EXIT char *rule = atl_format("  %s\"%s\" %s,\n", is_denial ? "deny " : "",
+                                             path != NULL ? path : image, is_denial ? "w" : "rwk");
     const size_t length = strlen(rule);
     const size_t before = rules->length;
     for (char *at; (at = strstr(rules->data, rule)) != NULL; rules->length -= length)
@@ -55,7 +56,7 @@ static bool remove_unused(uint32_t vmid, struct atl_buf *rules, const char *befo
         const char *image = atl_arena_strndup(&arena, quote + 1, strcspn(quote + 1, "'"));
         if (strstr(after, atl_arena_format(&arena, "'%s'", image)) != NULL)
             continue;
-        has_changed |= remove_rules(rules, image);
+        has_changed |= remove_rules(rules, image, false);
         remove_device(vmid, image);
     }
     return has_changed;
@@ -72,6 +73,23 @@ char *compute_libvirt_note_images(virDomainPtr domain)
 {
     ATL_FREE_AT_EXIT char *profile = profile_of(domain);
     return access(profile, F_OK) == 0 ? virDomainGetXMLDesc(domain, 0) : NULL;
+}
+
+/* The rule that libvirt adds for a merge cannot override its own denial of writes to backing images. */
+enum atl_code compute_libvirt_allow_merge(virDomainPtr domain, const char *const *layers,
+                                          struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *profile = profile_of(domain);
+    ATL_FREE_AT_EXIT char *path = atl_format("%s.files", profile);
+    ATL_BUF_AT_EXIT struct atl_buf rules = {0};
+    bool has_changed = false;
+    if (access(profile, F_OK) != 0)
+        return ATL_OK;
+    const enum atl_code code = atl_fs_read(path, RULES_MAX_BYTES, NULL, &rules, err);
+    for (; code == ATL_OK && rules.length > 0 && *layers != NULL; layers++)
+        has_changed |= remove_rules(&rules, *layers, true);
+    return has_changed ? atl_fs_replace(path, rules.data, rules.length, NULL, err)
+                       : code; /* libvirt loads it */
 }
 
 enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid, const char *before,

@@ -135,13 +135,15 @@ static enum atl_code libvirt_add_layer(void *self, uint32_t vmid, const char *xm
 }
 
 static enum atl_code libvirt_merge_layer(void *self, uint32_t vmid, const char *target, const char *path,
-                                         struct atl_error *err)
+                                         const char *const *layers, struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
     const unsigned int flags =
         VIR_DOMAIN_BLOCK_COMMIT_SHALLOW |
         (path != NULL ? VIR_DOMAIN_BLOCK_COMMIT_RELATIVE : VIR_DOMAIN_BLOCK_COMMIT_ACTIVE);
     enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
+    if (code == ATL_OK)
+        code = compute_libvirt_allow_merge(domain, layers, err);
     if (code == ATL_OK && virDomainBlockCommit(domain, target, NULL, path, 0, flags) < 0)
         return compute_libvirt_fail(err, "cannot start the merge");
     return code;

@@ -20,6 +20,10 @@ char *compute_libvirt_note_images(virDomainPtr domain);
 ATL_MUST_CHECK enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid,
                                                            const char *before, struct atl_error *err);
 
+/* Call it before a merge. layers is NULL-terminated. */
+ATL_MUST_CHECK enum atl_code compute_libvirt_allow_merge(virDomainPtr domain, const char *const *layers,
+                                                         struct atl_error *err);
+
 extern const struct compute_volume_driver compute_libvirt_volumes;
 
 #endif
