@@ -2,9 +2,13 @@
 #ifndef ATL_IO_NOBODY_H
 #define ATL_IO_NOBODY_H
 
+#include <sys/types.h>
+
 #include "pure/base.h"
 
 /* Makes this process the user nobody, without capabilities, for good. Sets errno if it fails. */
 ATL_MUST_CHECK bool atl_become_nobody(void);
+/* The same for another id, which also becomes the only group. */
+ATL_MUST_CHECK bool atl_become_user(uid_t id);
 
 #endif

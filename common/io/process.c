@@ -15,6 +15,7 @@
 
 #include "io/fs.h"
 #include "io/loop_internal.h"
+#include "pure/arena.h"
 #include "pure/buf.h"
 
 enum { READ_SIZE = 65536, ENV_MAX = 64 };
@@ -554,4 +555,11 @@ enum atl_code atl_process_run(const struct atl_process_options *options, struct 
     struct wait_op op = {.output = output, .errors = errors, .program = options->argv[0], .err = err};
     enum atl_code code = atl_process_wait(options, on_wait_end, &op, err);
     return code != ATL_OK ? code : op.code;
+}
+
+const char *atl_process_sibling(const char *name, struct atl_arena *arena)
+{
+    char self[PATH_MAX] = "";
+    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    return atl_arena_format(arena, "%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
 }

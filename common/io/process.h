@@ -99,4 +99,8 @@ ATL_MUST_CHECK enum atl_code atl_process_run(const struct atl_process_options *o
  */
 uint64_t atl_process_started(pid_t pid);
 
+/* Returns the path of a program in the folder of this one. */
+struct atl_arena;
+const char *atl_process_sibling(const char *name, struct atl_arena *arena);
+
 #endif

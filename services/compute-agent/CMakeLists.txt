@@ -8,6 +8,7 @@ target_include_directories(compute_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_service(compute-agent main.c compute.c
   LIBS compute_drivers compute_core atl_store_client atl_ties atl_stream atl_rest atl_proto PkgConfig::VM_JSON
   PkgConfig::VM_CRYPTO crypt)
+add_dependencies(atoll-compute-agent atoll-confine)
 # ASan wraps the XDR functions that libvirt calls, and looks for them only at the start of the program.
 if(ATL_SANITIZE)
   target_link_libraries(atoll-compute-agent PRIVATE -Wl,--push-state,--no-as-needed,-l:libtirpc.so.3,--pop-state)

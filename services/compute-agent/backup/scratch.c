@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
-#include "drivers/tool.h"
 #include "guest/task_volumes.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/loop_device.h"
 #include "io/process.h"
@@ -131,7 +131,10 @@ static enum atl_code enter_folder(struct compute_scratch *scratch, int parent, c
 /* It need not survive a crash, and has few files. So it takes little time and space at any size. */
 static enum atl_code format_device(const char *device, struct atl_error *err)
 {
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL,
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {atl_confine_program(&arena),
+                                ATL_CONFINE_WRITE,
+                                device,
                                 "mkfs.ext4",
                                 "-qF",
                                 "-b4096",

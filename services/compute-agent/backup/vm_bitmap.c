@@ -3,7 +3,7 @@
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
-#include "drivers/tool.h"
+#include "io/confine.h"
 #include "vm/json.h"
 
 /* A bitmap that was in use when QEMU or the host died lacks changes. */
@@ -71,8 +71,17 @@ static enum atl_code read_info(const struct compute_vm_source *source, struct js
                                struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "qemu-img",   "info", "--output=json", "-f",
-                                source->format,     source->path, NULL};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {atl_confine_program(&arena),
+                                atl_confine_option(source->format, false),
+                                source->path,
+                                "qemu-img",
+                                "info",
+                                "--output=json",
+                                "-f",
+                                source->format,
+                                source->path,
+                                NULL};
     enum atl_code code = run_qemu_img(argv, &output, err);
     if (code == ATL_OK && output.length > 0)
         *ret_info = json_tokener_parse(output.data);
@@ -103,23 +112,24 @@ void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct comput
 {
     COMPUTE_JSON_AT_EXIT struct json_object *info = NULL;
     struct atl_error error = {0};
+    const char *confine = atl_confine_program(&worker->arena);
     enum atl_code code = read_info(source, &info, &error);
     for (const char **name = compute_vm_obsolete_bitmaps(worker, bitmaps_of(info), true);
          code == ATL_OK && *name != NULL; name++) {
-        const char *const argv[] = {COMPUTE_IMAGE_TOOL, "qemu-img", "bitmap", "--remove", "-f", "qcow2",
-                                    source->path,       *name,      NULL};
+        const char *const argv[] = {confine,      ATL_CONFINE_WRITE_CHAIN,
+                                    source->path, "qemu-img",
+                                    "bitmap",     "--remove",
+                                    "-f",         "qcow2",
+                                    source->path, *name,
+                                    NULL};
         code = run_qemu_img(argv, NULL, &error);
     }
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL,
-                                "qemu-img",
-                                "bitmap",
-                                "--add",
-                                "-g",
-                                "4M",
-                                "-f",
-                                "qcow2",
-                                source->path,
-                                compute_vm_new_bitmap(worker, source),
+    const char *const argv[] = {confine,      ATL_CONFINE_WRITE_CHAIN,
+                                source->path, "qemu-img",
+                                "bitmap",     "--add",
+                                "-g",         "4M",
+                                "-f",         "qcow2",
+                                source->path, compute_vm_new_bitmap(worker, source),
                                 NULL};
     if (code != ATL_OK || run_qemu_img(argv, NULL, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s: the next backup reads the whole disk: %s", source->disk->name,

@@ -1,7 +1,6 @@
 /* Runs atoll-backup-image for a worker, and qemu-nbd for the images that are not raw. */
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
+#include "io/confine.h"
 #include "io/fs.h"
 
 enum { FIRST_PASSED_FD = 3, ERRORS_MAX = 16384, LINE_MAX_BYTES = 4096 };
@@ -29,10 +29,8 @@ const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *n
 struct atl_process_options compute_vm_helper_options(const char *program, const ProtobufCMessage *job,
                                                      struct atl_arena *arena)
 {
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
     const char **argv = atl_arena_array(arena, const char *, 2);
-    argv[0] = atl_arena_format(arena, "%.*s/%s", slash != NULL ? (int)(slash - self) : 0, self, program);
+    argv[0] = atl_process_sibling(program, arena);
     uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(job));
     return (struct atl_process_options){.argv = argv,
                                         .input = (const char *)input,
@@ -130,8 +128,11 @@ static enum atl_code start_server(struct compute_vm_mover *mover, Atoll__Backup_
     (void)unlink(socket_path);
     pb_backup_image_disk_set_fd(disk, compute_vm_mover_pass(mover, fd));
     pb_backup_image_disk_set_nbd(disk, true);
-    const char *const argv[] = {"setpriv",
-                                "--pdeathsig=KILL",
+    const char *const argv[] = {atl_confine_program(arena),
+                                ATL_CONFINE_DEATH,
+                                "KILL",
+                                atl_confine_option(format, writes),
+                                path,
                                 "sh",
                                 "-c",
                                 "LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd \"$@\"",

@@ -1,16 +1,23 @@
 /* Growing the file system of a container's volume. */
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/loop.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "drivers/lxc.h"
-#include "drivers/tool.h"
+#include "io/confine.h"
+#include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
+
+#define EXT4_RESIZE _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; Debian 12 has no header for it */
 
 enum { GROW_LIMIT_S = 3600 };
 
@@ -18,8 +25,12 @@ enum { GROW_LIMIT_S = 3600 };
 enum { SPARE_MIB = 4, GROWTH_PER_METADATA = 1024 };
 
 /* The e2fsprogs print their version, then "NAME: cause", then advice. */
-static enum atl_code capture_tool(const char *const *argv, struct atl_buf *output, struct atl_error *err)
+static enum atl_code run_tool(const char *program, const char *option, const char *path,
+                              struct atl_buf *output, struct atl_error *err)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {
+        atl_confine_program(&arena), ATL_CONFINE_WRITE, path, program, option, path, NULL};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     const struct atl_process_options options = {
         .argv = argv, .capture = 65536, .timeout = GROW_LIMIT_S * ATL_SECOND};
@@ -32,19 +43,13 @@ static enum atl_code capture_tool(const char *const *argv, struct atl_buf *outpu
     return code;
 }
 
-static enum atl_code run_tool(const char *const *argv, struct atl_error *err)
-{
-    return capture_tool(argv, NULL, err);
-}
-
 static enum atl_code check_file_system(const char *path, const char *mode, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "e2fsck", mode, path, NULL};
-    enum atl_code code = run_tool(argv, &cause);
+    enum atl_code code = run_tool("e2fsck", mode, path, NULL, &cause);
     /* e2fsck also fails when it has corrected everything, so the second run decides. */
     if (code == ATL_E_STATE)
-        code = run_tool(argv, &cause);
+        code = run_tool("e2fsck", mode, path, NULL, &cause);
     if (code == ATL_E_STATE)
         return atl_fail(
             err, code, NULL,
@@ -82,8 +87,7 @@ enum atl_code compute_ct_grow_undo_wait(const char *path, uint64_t old_bytes, st
     ATL_BUF_AT_EXIT struct atl_buf header = {0};
     enum atl_code code = check_file_system(path, "-fy", err);
     if (code == ATL_OK)
-        code = capture_tool((const char *const[]){COMPUTE_IMAGE_TOOL, "dumpe2fs", "-h", path, NULL}, &header,
-                            err);
+        code = run_tool("dumpe2fs", "-h", path, &header, err);
     if (code != ATL_OK)
         return code;
     uint64_t blocks = number_after(&header, "\nBlock count:");
@@ -116,22 +120,36 @@ static const char *mounted_device(pid_t monitor, const char *mount_point, struct
     return device;
 }
 
+/* The kernel does the work. resize2fs would parse the volume, and would need CAP_SYS_RESOURCE for this call.
+ */
+static enum atl_code grow_mounted(const char *device, const char *folder, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int device_fd = open(device, O_RDONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int folder_fd = device_fd >= 0 ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    const bool is_loop = strncmp(device, "/dev/loop", 9) == 0;
+    struct statvfs about;
+    uint64_t size_bytes = 0;
+    if (folder_fd < 0 || fstatvfs(folder_fd, &about) != 0 ||
+        (is_loop && ioctl(device_fd, LOOP_SET_CAPACITY, 0) != 0) ||
+        ioctl(device_fd, BLKGETSIZE64, &size_bytes) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot read the size of '%s': %s", device, strerror(errno));
+    uint64_t blocks = size_bytes / about.f_frsize;
+    if (ioctl(folder_fd, EXT4_RESIZE, &blocks) != 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "cannot grow the file system on '%s': %s", device,
+                        strerror(errno));
+    return ATL_OK;
+}
+
 enum atl_code compute_ct_grow_wait(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
                                    const char *path, bool running, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_ct_run now;
     if (!running || !compute_ct_running(host, vmid, &now))
-        return run_tool((const char *const[]){COMPUTE_IMAGE_TOOL, "resize2fs", path, NULL}, err);
+        return run_tool("resize2fs", "--", path, NULL, err);
     const char *mount_point = atl_arena_format(&arena, "%s/%s", compute_ct_folder(host, vmid, &arena), slot);
     const char *device = mounted_device(now.monitor, mount_point, &arena);
     if (device == NULL)
         return atl_fail(err, ATL_E_STATE, "disk", "%s is not a resizable image", slot);
-    const char *target = atl_arena_format(&arena, "--target=%d", now.monitor);
-    enum atl_code code = ATL_OK;
-    if (strncmp(device, "/dev/loop", 9) == 0)
-        code = run_tool((const char *const[]){"losetup", "-c", device, NULL}, err);
-    if (code != ATL_OK)
-        return code;
-    return run_tool((const char *const[]){"nsenter", target, "--mount", "resize2fs", device, NULL}, err);
+    return grow_mounted(device, atl_arena_format(&arena, "/proc/%d/root%s", now.monitor, mount_point), err);
 }

@@ -12,8 +12,8 @@
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/ct/slots.h"
 #include "core/local/report.h"
-#include "drivers/tool.h"
 #include "guest/task_volumes.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "local/task.h"
@@ -113,7 +113,13 @@ static void on_fsck_end(const struct atl_process_end *end, void *user)
 static enum atl_code run_fsck(struct compute_ct_task *worker, const char *path, bool force,
                               struct atl_error *err)
 {
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "e2fsck", force ? "-pf" : "-p", path, NULL};
+    const char *const argv[] = {atl_confine_program(&worker->arena),
+                                ATL_CONFINE_WRITE,
+                                path,
+                                "e2fsck",
+                                force ? "-pf" : "-p",
+                                path,
+                                NULL};
     const struct atl_process_options options = {.argv = argv,
                                                 .capture = FSCK_OUTPUT_BYTES,
                                                 .merges_errors = true,

@@ -11,8 +11,8 @@
 
 #include "core/vm/backup.h"
 #include "core/vm/disks.h"
-#include "drivers/tool.h"
 #include "guest/crash.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "replica/replica.h"
@@ -212,6 +212,10 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
 static enum atl_code open_image(struct capture *capture, const char *node, const char *format,
                                 const char *path, bool has_base, struct atl_error *err)
 {
+    const enum atl_code code = compute_qmp_grant(
+        capture->worker, has_base ? atl_confine_option(format, true) : ATL_CONFINE_WRITE, path, err);
+    if (code != ATL_OK)
+        return code;
     /* A staged image need not survive a crash. */
     bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
     struct stat about;
@@ -488,8 +492,15 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &capture->sync->disks[i];
-        const char *const argv[] = {COMPUTE_IMAGE_TOOL,
-                                    "--pdeathsig=TERM",
+        if (disk->writer != writer || disk->image == NULL || disk->method == COMPUTE_REPLICA_COMPARE)
+            continue;
+        const char *const argv[] = {atl_confine_program(&capture->worker->arena),
+                                    ATL_CONFINE_DEATH,
+                                    "TERM",
+                                    atl_confine_option(disk->format, false),
+                                    disk->path,
+                                    ATL_CONFINE_WRITE,
+                                    disk->image,
                                     "qemu-img",
                                     "convert",
                                     "-U",
@@ -502,8 +513,7 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
                                     disk->path,
                                     disk->image,
                                     NULL};
-        if (disk->writer == writer && disk->image != NULL && disk->method != COMPUTE_REPLICA_COMPARE)
-            code = atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
+        code = atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
     }
     return code;
 }

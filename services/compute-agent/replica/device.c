@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "drivers/tool.h"
 #include "guest/task_volumes.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "replica/replica.h"
@@ -39,8 +39,17 @@ enum atl_code compute_replica_measure_image(const struct compute_replica_disk *d
                                             struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "qemu-img", "check", "--output=json", "-f", "qcow2",
-                                disk->image,        NULL};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {atl_confine_program(&arena),
+                                ATL_CONFINE_READ,
+                                disk->image,
+                                "qemu-img",
+                                "check",
+                                "--output=json",
+                                "-f",
+                                "qcow2",
+                                disk->image,
+                                NULL};
     if (fdatasync(disk->held_fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "%s: cannot stage the changed blocks: %s", disk->name,
                         strerror(errno));
@@ -77,8 +86,11 @@ enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot use the socket '%s': %s", path, strerror(errno));
     (void)unlink(path);
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL,
-                                "--pdeathsig=KILL",
+    const char *const argv[] = {atl_confine_program(&worker->arena),
+                                ATL_CONFINE_DEATH,
+                                "KILL",
+                                ATL_CONFINE_WRITE,
+                                image,
                                 "sh",
                                 "-c",
                                 "LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd \"$@\"",

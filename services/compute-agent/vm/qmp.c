@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "drivers/procfs.h"
-#include "drivers/tool.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/thread.h"
@@ -22,6 +22,7 @@ struct compute_qmp_daemon {
     struct atl_process *process;
     bool has_ended;
     int socket;
+    int grants;
     struct atl_buf input;
 };
 
@@ -36,20 +37,44 @@ static void on_daemon_ended(const struct atl_process_end *end, void *user)
 enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl_error *err)
 {
     /* If the worker is killed, the daemon must release the images. */
-    static const char *const argv[] = {
-        COMPUTE_IMAGE_TOOL,   "--pdeathsig=TERM", "qemu-storage-daemon", "--chardev",
-        "socket,id=qmp,fd=3", "--monitor",        "chardev=qmp",         NULL};
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot create a socket: %s", strerror(errno));
+    const char *const argv[] = {atl_confine_program(&worker->arena),
+                                ATL_CONFINE_DEATH,
+                                "TERM",
+                                ATL_CONFINE_GRANTS,
+                                "4",
+                                "qemu-storage-daemon",
+                                "--chardev",
+                                "socket,id=qmp,fd=3",
+                                "--monitor",
+                                "chardev=qmp",
+                                NULL};
+    int ends[2] = {-1, -1};
+    int grants[2] = {-1, -1};
+    const bool has_sockets = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 &&
+                             socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, grants) == 0;
     struct compute_qmp_daemon *daemon = atl_new0(struct compute_qmp_daemon);
     daemon->socket = ends[0];
+    daemon->grants = grants[0];
     worker->daemon = daemon;
-    const struct atl_process_options options = {.argv = argv, .pass = &ends[1], .pass_count = 1};
-    enum atl_code code = atl_process_start(atl_task_loop(worker->task), &options, on_daemon_ended, daemon,
-                                           &daemon->process, err);
-    (void)close(ends[1]);
+    int passed[] = {ends[1], grants[1]};
+    const struct atl_process_options options = {
+        .argv = argv, .pass = passed, .pass_count = ATL_COUNT(passed)};
+    enum atl_code code = has_sockets
+                             ? atl_process_start(atl_task_loop(worker->task), &options, on_daemon_ended,
+                                                 daemon, &daemon->process, err)
+                             : atl_fail(err, ATL_E_IO, NULL, "cannot create a socket: %s", strerror(errno));
+    atl_close_ptr(&passed[0]);
+    atl_close_ptr(&passed[1]);
     return code == ATL_OK ? compute_qmp_run(worker, "qmp_capabilities", NULL, err) : code;
+}
+
+enum atl_code compute_qmp_grant(struct compute_vm_task *worker, const char *option, const char *path,
+                                struct atl_error *err)
+{
+    if (worker->daemon == NULL || atl_confine_grant(worker->daemon->grants, option, path))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_IO, NULL, "cannot give '%s' to qemu-storage-daemon: %s", path,
+                    strerror(errno));
 }
 
 void compute_qmp_close_daemon(struct compute_vm_task *worker)
@@ -63,6 +88,7 @@ void compute_qmp_close_daemon(struct compute_vm_task *worker)
             atl_process_free(daemon->process);
     }
     atl_close_ptr(&daemon->socket);
+    atl_close_ptr(&daemon->grants);
     atl_buf_done(&daemon->input);
     free(ATL_STEAL(worker->daemon));
 }

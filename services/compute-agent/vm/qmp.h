@@ -35,6 +35,9 @@ ATL_MUST_CHECK enum atl_code compute_qmp_exchange(const struct compute_driver *d
 
 /* The daemon gets the worker's commands until it is closed. Close it also if the start has failed. */
 ATL_MUST_CHECK enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl_error *err);
+/* Lets the daemon, if there is one, open a file. io/confine.h has the options. */
+ATL_MUST_CHECK enum atl_code compute_qmp_grant(struct compute_vm_task *worker, const char *option,
+                                               const char *path, struct atl_error *err);
 /* Waits until the daemon, if there is one, has closed its images. */
 void compute_qmp_close_daemon(struct compute_vm_task *worker);
 

@@ -26,5 +26,5 @@ enum storage_tool_access storage_tool_user(const struct storage_tool_file *files
             return STORAGE_TOOL_AS_USER;
         }
     }
-    return STORAGE_TOOL_OVERRIDING;
+    return STORAGE_TOOL_CONFINED;
 }

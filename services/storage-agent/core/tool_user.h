@@ -15,9 +15,9 @@ struct storage_tool_file {
 };
 
 enum storage_tool_access {
-    STORAGE_TOOL_AS_AGENT,   /* the agent's user can open all files */
-    STORAGE_TOOL_AS_USER,    /* *ret_uid can, as a member of the files' groups */
-    STORAGE_TOOL_OVERRIDING, /* only root can, so the tool needs CAP_DAC_OVERRIDE */
+    STORAGE_TOOL_AS_AGENT, /* the agent's user can open all files */
+    STORAGE_TOOL_AS_USER,  /* *ret_uid can, as a member of the files' groups */
+    STORAGE_TOOL_CONFINED, /* only root can, so atoll-confine opens them for the tool */
 };
 
 /* *ret_uid is the agent's user or the owner of a file, but root only if the agent is. */

@@ -96,7 +96,7 @@ enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct 
     ATL_CLOSE_AT_EXIT int input = storage_run_input(&fetcher->job->base);
     if (input < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot start the download: %s", strerror(errno));
-    const char *const argv[] = {storage_run_sibling("atoll-fetch", arena), NULL};
+    const char *const argv[] = {atl_process_sibling("atoll-fetch", arena), NULL};
     const struct storage_filter filter = {.input = input, .consume = read_events, .user = &reader};
     const struct storage_run run = {.argv = argv,
                                     .fds = &fetcher->output,

@@ -125,7 +125,7 @@ static const char *find_tool(const char *name, bool keeps_capabilities, struct a
     const char *slash = strrchr(name, '/');
     for (size_t i = 0; slash != NULL && i < ATL_COUNT(siblings); i++)
         if (strcmp(slash + 1, siblings[i]) == 0)
-            return storage_run_sibling(siblings[i], arena);
+            return atl_process_sibling(siblings[i], arena);
     return NULL;
 }
 

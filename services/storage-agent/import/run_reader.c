@@ -27,7 +27,7 @@ enum atl_code storage_reader_run(const struct storage_reader_run *reader, struct
     ATL_CLOSE_AT_EXIT int input = storage_run_input(&reader->job->base);
     if (input < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot start atoll-import: %s", strerror(errno));
-    const char *const argv[] = {storage_run_sibling("atoll-import", arena), NULL};
+    const char *const argv[] = {atl_process_sibling("atoll-import", arena), NULL};
     const struct storage_filter filter = {.input = input, .consume = keep_output, .user = &output};
     const struct storage_run run = {.argv = argv,
                                     .fds = reader->fds,

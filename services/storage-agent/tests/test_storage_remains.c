@@ -50,7 +50,7 @@ static void a_new_volume_does_not_retire_its_id(void **state)
     atl_arena_done(&arena);
 }
 
-static void a_tool_overrides_modes_only_for_files_of_root(void **state)
+static void a_tool_gets_help_only_for_files_of_root(void **state)
 {
     (void)state;
     uint32_t uid = 0;
@@ -61,7 +61,7 @@ static void a_tool_overrides_modes_only_for_files_of_root(void **state)
     assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_AS_USER);
     assert_int_equal(uid, QEMU);
     files[0].uid = 0;
-    assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_OVERRIDING);
+    assert_int_equal(storage_tool_user(files, 2, AGENT, &uid), STORAGE_TOOL_CONFINED);
     assert_int_equal(uid, AGENT);
 }
 
@@ -70,7 +70,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_record_stays_while_anything_has_the_id),
         cmocka_unit_test(a_new_volume_does_not_retire_its_id),
-        cmocka_unit_test(a_tool_overrides_modes_only_for_files_of_root),
+        cmocka_unit_test(a_tool_gets_help_only_for_files_of_root),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@ static void *run_tar(void *user)
 {
     struct storage_archive *archive = user;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {storage_run_sibling("atoll-storage-tar", &arena), archive->action, NULL};
+    const char *const argv[] = {atl_process_sibling("atoll-storage-tar", &arena), archive->action, NULL};
     const int fds[] = {archive->tar_fd, archive->folder};
     const struct storage_run tar = {.argv = argv,
                                     .fds = fds,

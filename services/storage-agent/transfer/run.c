@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -13,6 +12,7 @@
 #include "core/tool_user.h"
 #include "files/client.h"
 #include "files/files.h"
+#include "io/confine.h"
 
 enum { OUTPUT_MAX = 4096, PREFIX_MAX = 8, NOT_FOUND = 127 };
 
@@ -72,7 +72,7 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
         return ATL_OK;
     const char *message = last_error_line(op->output);
     if (end->exit_status == NOT_FOUND && message != NULL &&
-        strstr(message, "failed to execute") != NULL) /* setpriv */
+        strstr(message, "failed to execute") != NULL) /* setpriv, atoll-confine */
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
     if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);
@@ -100,7 +100,35 @@ static struct storage_tool_file describe_file(int fd, bool writes)
     return (struct storage_tool_file){st.st_uid, st.st_gid, st.st_mode, is_written};
 }
 
-/* Puts setpriv before the command. */
+/* These two write the words before the command, and return their number. */
+static size_t add_setpriv(const char **argv, const char *user, const char *groups)
+{
+    size_t count = 0;
+    argv[count++] = "setpriv";
+    argv[count++] = "--no-new-privs";
+    argv[count++] = "--inh-caps=-all";
+    argv[count++] = "--ambient-caps=-all";
+    if (geteuid() == 0) /* root gets this set at an exec */
+        argv[count++] = "--bounding-set=-all";
+    if (user != NULL) {
+        argv[count++] = user;
+        argv[count++] = groups;
+    }
+    return count;
+}
+
+static size_t add_confine(const char **argv, const struct storage_tool_file *files, unsigned int file_count,
+                          struct atl_arena *arena)
+{
+    size_t count = 0;
+    argv[count++] = atl_confine_program(arena);
+    for (unsigned int i = 0; i < file_count; i++) {
+        argv[count++] = files[i].is_written ? ATL_CONFINE_WRITE : ATL_CONFINE_READ;
+        argv[count++] = atl_arena_format(arena, "/proc/self/fd/%u", 3 + i);
+    }
+    return count;
+}
+
 static const char *const *drop_capabilities(const struct storage_run *run, struct atl_arena *arena,
                                             bool *ret_is_privileged)
 {
@@ -113,22 +141,15 @@ static const char *const *drop_capabilities(const struct storage_run *run, struc
     uint32_t uid = 0;
     const enum storage_tool_access access = storage_tool_user(files, run->fd_count, geteuid(), &uid);
     *ret_is_privileged = access != STORAGE_TOOL_AS_AGENT;
-    const char *kept = access == STORAGE_TOOL_OVERRIDING ? "-all,+dac_override" : "-all";
+    const char *user =
+        access == STORAGE_TOOL_AS_USER ? atl_arena_format(arena, "--reuid=%" PRIu32, uid) : NULL;
     size_t words = 0;
     while (run->argv[words] != NULL)
         words++;
-    const char **argv = atl_arena_array(arena, const char *, PREFIX_MAX + words + 1);
-    size_t count = 0;
-    argv[count++] = "setpriv";
-    argv[count++] = "--no-new-privs";
-    argv[count++] = atl_arena_format(arena, "--inh-caps=%s", kept);
-    argv[count++] = atl_arena_format(arena, "--ambient-caps=%s", kept);
-    if (geteuid() == 0) /* root gets this set at an exec */
-        argv[count++] = atl_arena_format(arena, "--bounding-set=%s", kept);
-    if (access == STORAGE_TOOL_AS_USER) {
-        argv[count++] = atl_arena_format(arena, "--reuid=%" PRIu32, uid);
-        argv[count++] = groups;
-    }
+    const char **argv =
+        atl_arena_array(arena, const char *, PREFIX_MAX + 2 * (size_t)run->fd_count + words + 1);
+    const size_t count = access == STORAGE_TOOL_CONFINED ? add_confine(argv, files, run->fd_count, arena)
+                                                         : add_setpriv(argv, user, groups);
     memcpy(argv + count, run->argv, words * sizeof *argv);
     return argv;
 }
@@ -145,13 +166,6 @@ struct atl_process_options storage_run_options(const struct storage_run *run, st
         .pass_count = run->fd_count,
         .timeout = run->timeout,
         .cancel = run->cancel};
-}
-
-const char *storage_run_sibling(const char *name, struct atl_arena *arena)
-{
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    return atl_arena_format(arena, "%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
 }
 
 int storage_run_input(const ProtobufCMessage *message)

@@ -40,8 +40,6 @@ ATL_MUST_CHECK enum atl_code storage_run(const struct storage_run *run, struct a
  */
 struct atl_process_options storage_run_options(const struct storage_run *run, struct atl_arena *arena,
                                                bool *ret_is_privileged);
-/* Returns the path of a program in the folder of this one. */
-const char *storage_run_sibling(const char *name, struct atl_arena *arena);
 /* Returns a file in memory with the packed message, which may hold secrets. Returns -1 and sets errno on
  * failure. */
 int storage_run_input(const ProtobufCMessage *message);

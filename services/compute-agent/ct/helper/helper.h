@@ -70,9 +70,6 @@ bool compute_ct_file_is_ignored(const char *path);
 ATL_MUST_CHECK enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given,
                                                     struct atl_error *err);
 
-/* Returns the path of a program in the folder of this one. */
-const char *compute_ct_find_program(const char *name, struct atl_arena *arena);
-
 /* --- mmp.c --- */
 
 /* Removes this node's mark from an ext4 volume. The mark of another node stays, because it may use the

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "ct/helper/helper.h"
-#include "drivers/tool.h"
+#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 
@@ -49,8 +49,18 @@ static bool is_marked_by_this_node(const char *source)
 
 void compute_ct_mmp_clear(const char *source)
 {
-    const char *const argv[] = {COMPUTE_IMAGE_TOOL, "tune2fs", "-f", "-E", "clear_mmp", source, NULL};
+    if (!is_marked_by_this_node(source))
+        return;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *const argv[] = {atl_confine_program(&arena),
+                                ATL_CONFINE_WRITE,
+                                source,
+                                "tune2fs",
+                                "-f",
+                                "-E",
+                                "clear_mmp",
+                                source,
+                                NULL};
     const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = ATL_MINUTE};
-    if (is_marked_by_this_node(source))
-        (void)!atl_process_run(&options, NULL, NULL, NULL); /* after a failure, the mount only waits */
+    (void)!atl_process_run(&options, NULL, NULL, NULL); /* after a failure, the mount only waits */
 }

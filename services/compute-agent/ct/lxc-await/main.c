@@ -12,6 +12,7 @@
 #include "ct/helper/helper.h"
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "io/process.h"
 
 /* Each line has the index and the name of a link. */
 static bool are_links_current(char *lines)
@@ -37,7 +38,7 @@ static int await_ports(const char *folder)
     if (flock(lock_fd, LOCK_SH) == 0 && atl_fs_read_text(done, lines, sizeof lines, NULL, NULL) == ATL_OK &&
         unlink(done) == 0 && strchr(lines, '\n') != NULL && are_links_current(lines))
         return access(failure, F_OK) == 0;
-    const char *program = compute_ct_find_program("atoll-lxc-plug", &arena);
+    const char *program = atl_process_sibling("atoll-lxc-plug", &arena);
     (void)unlink(failure); /* it concerns other links */
     (void)execl(program, program, folder, (char *)NULL);
     return 1;

@@ -17,6 +17,7 @@
 #include "ct/lxc-start/start.h"
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "io/process.h"
 
 enum { DEFAULT_MTU = 1500 };
 
@@ -65,7 +66,7 @@ enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_
         return code;
     const pid_t pid = fork(); /* without this process, the hook does all the work */
     if (pid == 0)
-        plugger_main(compute_ct_find_program("atoll-lxc-plug", &arena), spec->folder, lock_fd);
+        plugger_main(atl_process_sibling("atoll-lxc-plug", &arena), spec->folder, lock_fd);
     *ret_pid = pid;
     return ATL_OK;
 }
@@ -79,7 +80,7 @@ void compute_ct_ports_end(pid_t pid)
 int compute_ct_ports_hook(const char *folder)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *program = compute_ct_find_program("atoll-lxc-await", &arena);
+    const char *program = atl_process_sibling("atoll-lxc-await", &arena);
     (void)execl(program, program, folder, (char *)NULL);
     return 1;
 }
@@ -92,7 +93,7 @@ enum atl_code compute_ct_add_ports(const Atoll__Lxc__V1__StartSpec *spec, struct
         return ATL_OK;
     bool is_set = container->set_config_item(
         container, "lxc.hook.start-host",
-        atl_arena_format(&arena, "%s %s", compute_ct_find_program("atoll-lxc-await", &arena), spec->folder));
+        atl_arena_format(&arena, "%s %s", atl_process_sibling("atoll-lxc-await", &arena), spec->folder));
     for (size_t i = 0; is_set && i < spec->ports->n_nic; i++) {
         const Atoll__Network__V1__Nic *nic = spec->ports->nic[i];
         is_set =

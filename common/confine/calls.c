@@ -1,0 +1,73 @@
+/*
+ * Opens the granted files for the program; see seccomp_unotify(2).
+ *
+ * The filter only adds rights. A call that it misses, or that changes its path after the check, runs with the
+ * program's own rights. So the filter need not check the architecture.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "confine/confine.h"
+#include "io/fs.h"
+
+enum { PASSED_FLAGS = O_ACCMODE | O_DIRECT | O_DSYNC | O_SYNC | O_EXCL | O_NONBLOCK };
+
+/* glibc opens all files with openat(). */
+int atl_confine_intercept(void)
+{
+    struct sock_filter steps[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+                                  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_openat, 0, 1),
+                                  BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF),
+                                  BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    const struct sock_fprog filter = {.len = ATL_COUNT(steps), .filter = steps};
+    return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, &filter);
+}
+
+/* It reads in two parts, because the page after the path may not exist. */
+static bool read_path(const struct seccomp_notif *call, char path[PATH_MAX])
+{
+    const uintptr_t address = call->data.args[1];
+    const size_t first = PATH_MAX - address % PATH_MAX;
+    const struct iovec ours = {path, PATH_MAX};
+    /* NOLINTBEGIN(performance-no-int-to-ptr): addresses in the program */
+    const struct iovec theirs[] = {{(void *)address, first}, {(void *)(address + first), PATH_MAX - first}};
+    /* NOLINTEND(performance-no-int-to-ptr) */
+    const ssize_t size = process_vm_readv((pid_t)call->pid, &ours, 1, theirs, ATL_COUNT(theirs), 0);
+    return size > 0 && memchr(path, '\0', (size_t)size) != NULL;
+}
+
+/* Returns 0 if the call has its descriptor, or else errno. */
+static int send_file(int listener, const struct seccomp_notif *call, const char *path, int flags)
+{
+    ATL_CLOSE_AT_EXIT int fd = open(path, (flags & PASSED_FLAGS) | O_CLOEXEC | O_NOCTTY);
+    struct seccomp_notif_addfd answer = {.id = call->id,
+                                         .flags = SECCOMP_ADDFD_FLAG_SEND,
+                                         .srcfd = (uint32_t)fd,
+                                         .newfd_flags = (uint32_t)flags & O_CLOEXEC};
+    return fd >= 0 && ioctl(listener, SECCOMP_IOCTL_NOTIF_ADDFD, &answer) >= 0 ? 0 : errno;
+}
+
+void atl_confine_answer(int listener, struct atl_confine_grants *grants)
+{
+    struct seccomp_notif call = {0};
+    char path[PATH_MAX] = "";
+    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
+        return; /* a signal has interrupted the call */
+    const int flags = (int)call.data.args[2];
+    struct seccomp_notif_resp answer = {.id = call.id};
+    if (read_path(&call, path) && atl_confine_allows(grants, path, (flags & O_ACCMODE) != O_RDONLY))
+        answer.error = -send_file(listener, &call, path, flags);
+    else
+        answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+    if (answer.error != 0 || answer.flags != 0)
+        (void)ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer); /* it fails if the program has ended */
+}
