@@ -31,7 +31,7 @@ static const char *find_groups(const struct worker_call *call, int fd)
 {
     struct btrfs_ioctl_fs_info_args info = {0};
     const char *path = "/sys/fs/btrfs/";
-    if (ioctl(fd, BTRFS_IOC_FS_INFO, &info) != 0)
+    if (ioctl(fd, BTRFS_IOC_FS_INFO, &info) < 0)
         return "";
     for (size_t i = 0; i < sizeof info.fsid; i++)
         path = atl_arena_format(call->arena, "%s%s%02x", path, i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "",
@@ -47,7 +47,7 @@ bool worker_btrfs_has_quotas(const struct worker_call *call, int fd)
 bool worker_btrfs_describe(const struct worker_call *call, int subvolume, struct worker_btrfs_info *ret_info)
 {
     struct btrfs_ioctl_get_subvol_info_args info = {0};
-    if (ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_INFO, &info) != 0)
+    if (ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_INFO, &info) < 0) /* Linux 6.1 returns 1 on success */
         return false;
     const char *group = atl_arena_format(call->arena, "%s/0_%llu", find_groups(call, subvolume), info.treeid);
     *ret_info = (struct worker_btrfs_info){
@@ -62,7 +62,7 @@ static bool run_on_entry(int folder, unsigned long request, const char *name)
 {
     struct btrfs_ioctl_vol_args args = {0};
     (void)atl_copy(args.name, sizeof args.name, name); /* it has room for any name */
-    return ioctl(folder, request, &args) == 0;
+    return ioctl(folder, request, &args) >= 0;
 }
 
 bool worker_btrfs_create(int folder, const char *name)
@@ -74,7 +74,7 @@ bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_rea
 {
     struct btrfs_ioctl_vol_args_v2 args = {.fd = source, .flags = is_read_only ? BTRFS_SUBVOL_RDONLY : 0};
     (void)atl_copy(args.name, sizeof args.name, name); /* it has room for any name */
-    return ioctl(folder, BTRFS_IOC_SNAP_CREATE_V2, &args) == 0;
+    return ioctl(folder, BTRFS_IOC_SNAP_CREATE_V2, &args) >= 0;
 }
 
 /* By their ids, because the container controls the paths. The kernel reports up to 255 at a time. */
@@ -84,16 +84,16 @@ static bool delete_child(int subvolume, uint64_t id, uint64_t folder_inode, int 
 {
     struct btrfs_ioctl_ino_lookup_user_args place = {.dirid = folder_inode, .treeid = id};
     struct btrfs_ioctl_vol_args_v2 args = {.flags = BTRFS_SUBVOL_SPEC_BY_ID, .subvolid = id};
-    if (ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) == 0)
+    if (ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) >= 0)
         return true;
-    if (errno != ENOTEMPTY || ioctl(subvolume, BTRFS_IOC_INO_LOOKUP_USER, &place) != 0)
+    if (errno != ENOTEMPTY || ioctl(subvolume, BTRFS_IOC_INO_LOOKUP_USER, &place) < 0)
         return false;
     ATL_FREE_AT_EXIT char *path = atl_format("%s%s", place.path, place.name);
     struct open_how how = {.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC,
                            .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
     ATL_CLOSE_AT_EXIT int child = (int)syscall(SYS_openat2, subvolume, path, &how, sizeof how);
     return child >= 0 && delete_children(child, depth + 1) &&
-           ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) == 0;
+           ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) >= 0;
 }
 
 static bool delete_children(int subvolume, int depth)
@@ -102,7 +102,7 @@ static bool delete_children(int subvolume, int depth)
     errno = ENOTEMPTY;
     while (depth < NESTING_MAX && children.num_items > 0) {
         children.min_treeid = 0;
-        if (ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_ROOTREF, &children) != 0 && errno != EOVERFLOW)
+        if (ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_ROOTREF, &children) < 0 && errno != EOVERFLOW)
             return false;
         for (size_t i = 0; i < children.num_items; i++)
             if (!delete_child(subvolume, children.rootref[i].treeid, children.rootref[i].dirid, depth))
@@ -125,7 +125,7 @@ bool worker_btrfs_delete(int folder, const char *name)
 bool worker_btrfs_protect(int subvolume)
 {
     const uint64_t flags = BTRFS_SUBVOL_RDONLY;
-    return syncfs(subvolume) == 0 && ioctl(subvolume, BTRFS_IOC_SUBVOL_SETFLAGS, &flags) == 0;
+    return syncfs(subvolume) == 0 && ioctl(subvolume, BTRFS_IOC_SUBVOL_SETFLAGS, &flags) >= 0;
 }
 
 bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t bytes)
@@ -133,12 +133,12 @@ bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t 
     struct btrfs_ioctl_qgroup_limit_args args = {
         .lim = {.flags = BTRFS_QGROUP_LIMIT_MAX_RFER, .max_rfer = bytes}};
     return bytes == 0 || !worker_btrfs_has_quotas(call, subvolume) ||
-           ioctl(subvolume, BTRFS_IOC_QGROUP_LIMIT, &args) == 0;
+           ioctl(subvolume, BTRFS_IOC_QGROUP_LIMIT, &args) >= 0;
 }
 
 bool worker_btrfs_commit(int fd)
 {
     uint64_t transaction = 0;
-    return ioctl(fd, BTRFS_IOC_START_SYNC, &transaction) == 0 &&
-           ioctl(fd, BTRFS_IOC_WAIT_SYNC, &transaction) == 0;
+    return ioctl(fd, BTRFS_IOC_START_SYNC, &transaction) >= 0 &&
+           ioctl(fd, BTRFS_IOC_WAIT_SYNC, &transaction) >= 0;
 }
