@@ -15,7 +15,7 @@ from support.node import NodeEnv
 from support.storage_lab import StorageLab
 
 HERE = Path(__file__).parent
-# The place of each type, and its setup. LVM comes last: its reports open all zvols, which `zfs destroy` then finds busy.
+# The place of each type, and its setup. LVM comes last: the peer's `lvm` opens all zvols, which `zfs destroy` then finds busy.
 TYPES = {
     "zfspool": ("bench", "modprobe zfs; truncate -s 1G /srv/bench.zfs; zpool create bench /srv/bench.zfs\n"
                 "pvesm add zfspool zfspool --pool bench --sparse 1"),

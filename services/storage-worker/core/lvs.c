@@ -6,6 +6,7 @@
 #include "atoll/storage/v1/worker.msg.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
 /* The positions in lv_attr; see lvs(8). */
@@ -98,4 +99,16 @@ Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs,
             arena, "the volumes can grow to %.0f %% of the thin pool; guests pause when it is full",
             promised / size * 100);
     return status;
+}
+
+bool worker_lvs_has_filter(const char *text)
+{
+    for (const char *at = text; *at != '\0';) {
+        const char *rest = atl_text_after(at, "filter");
+        if (rest != NULL && rest[strspn(rest, " \t\r\n")] == '=')
+            return true;
+        at += strcspn(at, *at == '#' ? "\n" : " \t\n{/#");
+        at += *at != '\0' && *at != '#';
+    }
+    return false;
 }

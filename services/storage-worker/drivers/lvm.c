@@ -4,7 +4,15 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = 24 };
+#include "io/fs.h"
+
+enum { WORDS_MAX = 24, CONFIG_MAX_BYTES = 1 << 20 };
+
+#define REPORT_CONFIG "--config=report{time_format=\"%s\"}"
+/* A guest may give its own volume group the name of the node's. And ZFS cannot remove a zvol that LVM scans.
+ */
+#define GUEST_FILTER " devices{filter=[\"r!^/dev/(zvol|rbd)/.*/(vm|base)-[0-9]+-!\"]}"
+
 /* The limit for a change is long, because a killed lvm can leave a device suspended. */
 #define REPORT_TIMEOUT (30 * ATL_SECOND)
 #define CHANGE_TIMEOUT (10 * ATL_MINUTE)
@@ -18,14 +26,28 @@ static enum atl_code classify(const char *message)
     return strstr(message, "in use") != NULL ? ATL_E_CONFLICT : ATL_E_IO;
 }
 
+/* The option would replace the administrator's filter. */
+static bool has_own_filter(void)
+{
+    static const char *const paths[] = {"/etc/lvm/lvm.conf", "/etc/lvm/lvmlocal.conf"};
+    for (size_t i = 0; i < ATL_COUNT(paths); i++) {
+        ATL_BUF_AT_EXIT struct atl_buf text = {0};
+        if (atl_fs_read(paths[i], CONFIG_MAX_BYTES, NULL, &text, NULL) == ATL_OK && text.length > 0 &&
+            worker_lvs_has_filter(text.data))
+            return true;
+    }
+    return false;
+}
+
 enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words, char **ret_output,
                              struct atl_error *err)
 {
     static const char *const env[] = {"LVM_SUPPRESS_FD_WARNINGS=1", NULL};
-    const char *argv[WORDS_MAX + 2] = {"lvm"};
-    for (size_t i = 0; words[i] != NULL; i++) {
+    const char *argv[WORDS_MAX + 3] = {"lvm", words[0],
+                                       has_own_filter() ? REPORT_CONFIG : REPORT_CONFIG GUEST_FILTER};
+    for (size_t i = 1; words[i] != NULL; i++) {
         atl_assert(i < WORDS_MAX);
-        argv[i + 1] = words[i];
+        argv[i + 2] = words[i];
     }
     const struct worker_tool tool = {.argv = argv,
                                      .package = "lvm2",
@@ -39,9 +61,8 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
 
 enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)
 {
-    const char *const words[] = {"lvs",       "--noheadings",     "--separator=|",
-                                 "--units=b", "--nosuffix",       "--config=report{time_format=\"%s\"}",
-                                 "--options", WORKER_LVS_COLUMNS, call->settings->vgname,
+    const char *const words[] = {"lvs",        "--noheadings", "--separator=|",    "--units=b",
+                                 "--nosuffix", "--options",    WORKER_LVS_COLUMNS, call->settings->vgname,
                                  NULL};
     char *report = NULL;
     if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)

@@ -26,6 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         worker_findings_read(listing, atl_arena_strdup(&arena, text), &arena,
                              pb_storage_worker_reply_new(&arena));
     const struct worker_lvs lvs = worker_lvs_read(atl_arena_strdup(&arena, text), &arena);
+    (void)worker_lvs_has_filter(text);
     if (lvs.count > 0)
         atl_assert(worker_lvs_judge(&lvs, lvs.items, &arena)->used_bytes <= lvs.items->size_bytes);
     const struct worker_datasets datasets = worker_zfs_read(atl_arena_strdup(&arena, text), &arena);

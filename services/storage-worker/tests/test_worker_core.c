@@ -73,6 +73,15 @@ static void a_thin_pool_warns_before_it_is_full(void **state)
     assert_non_null(strstr(status->warnings[1], "grow to 150 %"));
 }
 
+static void only_a_setting_counts_as_a_filter(void **state)
+{
+    (void)state;
+    assert_false(
+        worker_lvs_has_filter("devices {\n\t# filter = [ \"a|.*|\" ]\n\tglobal_filter = []\n}#filter="));
+    assert_true(worker_lvs_has_filter("devices {\r\n\t# the disks\r\n\tfilter = [ \"a|sda|\" ]\r\n}"));
+    assert_true(worker_lvs_has_filter("devices{filter=[]}"));
+}
+
 static void a_scan_leaves_out_hidden_shares(void **state)
 {
     (void)state;
@@ -91,6 +100,7 @@ int main(void)
         cmocka_unit_test(a_keyring_gives_only_the_key_of_its_user),
         cmocka_unit_test(a_keyring_may_be_edited_or_pasted),
         cmocka_unit_test(a_thin_pool_warns_before_it_is_full),
+        cmocka_unit_test(only_a_setting_counts_as_a_filter),
         cmocka_unit_test(a_scan_leaves_out_hidden_shares),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
