@@ -8,7 +8,7 @@ NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component
 # They assert no time. The longest ones come first, because two run at once.
 GATE_TESTS = ("gate.life", "gate.cluster", "gate.node", "gate.storage", "component.bad_input", "component.access",
               "component.rights", "component.gateway_power", "docs.words", "api.gateway_static", "sim.scenarios",
-              "component.contain")
+              "component.contain", "component.confine")
 # Seconds for each step of the gate, on a new machine with two cores. They leave five of its 25 minutes free.
 GATE_BUDGET_S = {"packages": 120, "builds": 420, "checks": 180, "unit": 120, "nodes": 360}
 
@@ -188,6 +188,8 @@ LONG = {
     "lab.lab_life_zfs": LongTest(1100),
     "lab.lab_life_lvmthin": LongTest(1100),
     "lab.lab_life_nfs": LongTest(1100),
+    "lab.lab_life_chain": LongTest(600, (COMPUTE + "drivers/libvirt_apparmor.c",)),
+    "lab.lab_life_btrfs": LongTest(1100),
     "lab.lab_life_cifs": LongTest(1100),
     "lab.lab_life_lvm": LongTest(1100),
     "lab.lab_life_luns": LongTest(1100),
@@ -198,6 +200,7 @@ LONG = {
     "lab.lab_network": LongTest(1200, (SDN + "apply/host/", "deploy/package/node/ifupdown-hook")),
     "lab.lab_zfs": LongTest(1200),
     "lab.lab_zones": LongTest(700),
+    "lab.lab_san_pair": LongTest(1200),
     "lab.lab_san": LongTest(1100),
     "lab.lab_storage": LongTest(1100),
 }

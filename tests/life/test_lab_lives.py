@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The lives of guests on the storages that need kernel modules, on a lab machine, which is also the server.
 
-A life on two emulated machines would take hours; tests/machines/test_lab_zfs.py migrates and replicates.
+A life on two emulated machines would take hours; tests/machines/test_lab_pair.py migrates and replicates.
 The arguments choose among the keys of LIVES."""
 import contextlib
 import os
@@ -30,7 +30,9 @@ TARGET, LUN_TARGET, SERVER = "iqn.2026-01.org.example:tank", "iqn.2026-01.org.ex
 # ZFS counts each pending write 24 times against a quota, so a small container would wait for a commit after each.
 MACHINE = f"""set -e
 head -c 256K /dev/zero | tr '\\0' '\\364' >/usr/share/seabios/bios-256k.bin
-modprobe -a zfs nfsv4 cifs iscsi_tcp; truncate -s 1G /srv/zfs /srv/lvm /srv/one /srv/two
+modprobe -a zfs btrfs nfsv4 cifs iscsi_tcp; truncate -s 1G /srv/zfs /srv/lvm /srv/one /srv/two /srv/btrfs
+mkfs.btrfs -q /srv/btrfs; mkdir /srv/butter; mount /srv/btrfs /srv/butter; mkdir /srv/butter/one /srv/butter/two
+btrfs quota enable /srv/butter
 echo 1 >/sys/module/zfs/parameters/spa_asize_inflation
 zpool create tank /srv/zfs; zfs create tank/one; zfs create tank/two
 vgcreate data $(losetup -f --show /srv/lvm); lvcreate -L 300M -T data/one; lvcreate -L 300M -T data/two
@@ -60,6 +62,8 @@ STORY = "write, snapshot sa, write, clone, back up, rollback sa, delete sa, star
 LINKED = "write, stop, template, start, write, snapshot sa, write, rollback sa, start, write"
 PLAIN = "write, clone, back up, write, stop, move, start, write, restore"  # without snapshots
 PLAIN_STOPPED = "write, back up, write, stop, clone, move, start, write, restore"  # a container has no live clone
+# AppArmor denies writes to the layers that a VM starts with.
+MERGES = "snapshot sa, snapshot sb, snapshot sc, start, write, delete sa, write, delete sc, write, delete sb, write"
 ON_LUN = "start, write, write, back up, write, restore, stop, start, write, hibernate, start, write"
 
 
@@ -74,9 +78,13 @@ LIVES = {
                     (f"resize, {STORY}", LINKED)),
     "zfs": Kind({"type": "zfs", "pool": "tank/{}", "portal": SERVER, "target": TARGET, "iscsiprovider": "LIO", "sparse": 1},
                 (f"start, resize, {STORY}",), ()),
+    # The testbed has longer lives on btrfs, but with the host's kernel.
+    "btrfs": Kind({"type": "btrfs", "path": "/srv/butter/{}"}, (f"start, resize, {STORY}",), (f"resize, {STORY}", LINKED)),
     "lvmthin": Kind({"type": "lvmthin", "vgname": "data", "thinpool": "{}"}, (f"start, resize, {STORY}",), (STORY,)),
     "nfs": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}", "path": "/mnt/nfs/{}"},
                 (f"start, resize, {STORY}",), (STORY,)),
+    "chain": Kind({"type": "nfs", "server": SERVER, "export": "/srv/nfs/{}", "path": "/mnt/nfs/{}",
+                   "snapshot-as-volume-chain": 1}, (MERGES,), ()),
     "cifs": Kind({"type": "cifs", "server": SERVER, "share": "{}", "username": "smb", "password": "secret",
                   "path": "/mnt/cifs/{}"}, (f"start, resize, {STORY}",), (PLAIN_STOPPED,)),
     "lvm": Kind({"type": "lvm", "vgname": "{}"}, (f"start, add disk, resize, move, {PLAIN}",), (PLAIN_STOPPED,)),
@@ -84,7 +92,7 @@ LIVES = {
     "iscsi": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
     "iscsidirect": Kind({"type": "dir", "path": "/srv/folders/{}"}, (ON_LUN,), ()),
 }
-WITH_FILES, WITH_LUN = ("nfs", "cifs"), ("iscsi", "iscsidirect")
+WITH_FILES, WITH_LUN = ("nfs", "chain", "cifs"), ("iscsi", "iscsidirect")
 
 
 class Site:
@@ -107,13 +115,13 @@ class LabStorages(Folders):
     def __init__(self, site: Site, kind: str) -> None:
         super().__init__(cast(Testbed, site), os.path.join(site.lab.folder, "pool"), contextlib.ExitStack())
         self.site, self.kind = site, kind
-        self.is_shared, self.has_streams = kind in ("zfs", *WITH_FILES), kind == "zfspool"
+        self.is_shared, self.has_streams = kind in ("zfs", *WITH_FILES), kind in ("zfspool", "btrfs")
 
     def settings(self, name: str) -> dict[str, Any]:
         settings = {key: str(value).format(name) for key, value in LIVES[self.kind].settings.items()}
         if self.kind == "zfs":
             return {**settings, "keyring": self.site.shell(1, "cat /root/.ssh/key")}
-        return {**settings, "content": "images,rootdir", **({"sparse": 1} if self.has_streams and name == "one" else {})}
+        return {**settings, "content": "images,rootdir", **({"sparse": 1} if (self.kind, name) == ("zfspool", "one") else {})}
 
     def has_files(self, _name: str) -> bool:
         return self.kind in (*WITH_FILES, *WITH_LUN)
@@ -122,7 +130,7 @@ class LabStorages(Folders):
         storage, name = volid.split(":")[0], volid.split(":")[1].split("/")[-1]
         if storage == "lun":
             self.site.shell(node, "cp /srv/lun.raw /pool/flat")
-        elif self.has_files(storage):
+        elif self.has_files(storage) or self.kind == "btrfs":
             self.site.shell(node, f"qemu-img convert -U -O raw $(pvesm path {volid}) /srv/flat && cp /srv/flat /pool/flat")
         elif self.kind in ("lvmthin", "lvm"):
             volume = f"{storage if self.kind == 'lvm' else 'data'}/{name}"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Guests on btrfs keep their snapshots when they migrate, replicate and fail over. test_lab_zfs.py tries that on ZFS."""
+"""Guests on btrfs keep their snapshots when they migrate, replicate and fail over. test_lab_pair.py tries that on ZFS."""
 import os
 import sys
 
