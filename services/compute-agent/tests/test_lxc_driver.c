@@ -303,7 +303,7 @@ static void addresses_inside_are_listed(void **state)
             assert_string_equal(reply.entry[i]->inet, "10.66.0.5/24");
         }
     assert_true(found);
-    assert_int_equal(access("/sys/class/net/ctbr0/brif/veth9101i0", F_OK), 0);
+    assert_int_equal(access("/sys/class/net/veth9101i0", F_OK), 0); /* sdn-agent would connect it */
     atl_arena_done(&arena);
 }
 
@@ -463,7 +463,7 @@ static void a_failed_start_reports_its_cause_and_cleans_up(void **state)
     struct compute_ct_run now;
     struct atl_error error = {0};
     static const char wrong[] = "hostname: ct1\nostype: alpine\nunprivileged: 1\n"
-                                "net0: name=a-name-that-is-too-long\nrootfs: x:9101/vm-9101-disk-0.raw\n";
+                                "rootfs: x:9101/vm-9101-disk-0.raw\nlxc.init.cmd: /missing\n";
     assert_int_equal(try_start(&host, wrong, &error), ATL_E_STATE);
     print_message("says: %s\n", error.text);
     assert_non_null(strstr(error.text, "9101"));
