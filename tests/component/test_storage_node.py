@@ -72,6 +72,12 @@ class Storage(unittest.TestCase):
         self.put("storage.cfg", text, encoding)
         wait_for_api("the new storage.cfg", 10, lambda: self.env.rest.get("/storage/disks")["digest"] == digest)
 
+    def test_an_image_that_only_root_can_read_is_imported(self) -> None:
+        self.shell("install -m 600 disk.qcow2 private.qcow2")
+        self.create(190, scsi0=f"disks:0,import-from={self.top}/private.qcow2,format=raw")
+        self.assertEqual(self.file_of(190).read_bytes(), DISK)
+        self.env.rest.wait(self.env.rest.delete(self.env.path("qemu", 190)))
+
     def test_the_number_of_storages_has_a_stated_limit(self) -> None:
         self.addCleanup(self.write_storages, "")
         self.write_storages("".join(f"dir: s{i}\n path {self.top}\n disable\n\n" for i in range(254)))
