@@ -12,6 +12,7 @@
 #include "core/cli_text.h"
 #include "pure/base64.h"
 #include "pure/ssh_keys.h"
+#include "pure/text.h"
 
 enum { INPUT_BYTES_MAX = 8 << 20 };
 
@@ -157,6 +158,15 @@ static enum atl_code read_text(struct atl_param *param, struct atl_arena *arena,
     return set_parsed_value(param, cli_text_value(bytes.data, bytes.length, &warnings), &warnings, err);
 }
 
+/* pvesm takes the name of a file without the @, or the keyring itself. A Ceph key ends with =. */
+static bool names_keyring_file(const struct cli_args *args, const struct atl_param *param)
+{
+    const char *value = param->value;
+    return strcmp(param->name, "keyring") == 0 &&
+           (!args->is_link || strcmp(value, "-") == 0 ||
+            (value[0] != '\0' && strchr(value, '\n') == NULL && !atl_text_ends(value, "=")));
+}
+
 /* Certificates, keys and the variables of an ACME plugin have several lines, so their options name a file. */
 static bool takes_file(const struct cli_args *args, const struct atl_param *param)
 {
@@ -193,7 +203,7 @@ enum atl_code cli_params_read(struct cli_args *args, struct atl_arena *arena, st
         enum atl_code code = ATL_OK;
         if (url_encoded || strcmp(param->name, "ssh-public-keys") == 0)
             code = read_keys(param, url_encoded, arena, &cause);
-        else if (takes_file(args, param))
+        else if (takes_file(args, param) || names_keyring_file(args, param))
             code = read_whole_file(param, arena, &cause);
         else if (field != NULL && (field->flags & ATL_F_SECRET) != 0 && !is_literal)
             code = read_secret(param, arena, &cause);
