@@ -87,6 +87,7 @@ class Rbd(unittest.TestCase):
         def output(pid: int) -> str:
             return str(self.do("get", "qemu", 120, "agent", "exec-status", pid=pid).get("out-data", ""))
         self.add_storage("small", **self.ceph.add_pool("small"))
+        self.do("post", "storage", "small", "content", vmid=121, filename="vm-121-disk-0", size="4M")
         self.env.make_vm(120, virtio1="small:0.015625")
         self.addCleanup(self.do, "post", "qemu", 120, "status", "stop")
         self.env.wait_for_agent(120, 300)
@@ -94,6 +95,9 @@ class Rbd(unittest.TestCase):
         run("head -c 8388608 /dev/urandom >/dev/data; dd if=/dev/data of=/dev/vdb bs=1M count=4 conv=fsync")
         wait_for("the warning", 120, lambda: is_warned("is full, so the writes of its guests wait; raise its quota"), 1)
         wait_for("the flag", 120, lambda: "full_quota" in self.ceph.run("ceph", "osd", "pool", "ls", "detail"), 1)
+        with self.assertRaisesRegex(ApiError, "the Ceph pool is full"):
+            self.do("post", "storage", "small", "content", vmid=121, filename="vm-121-disk-1", size="4M")
+        self.do("delete", "storage", "small", "content", "vm-121-disk-0")
         pid = run("dd if=/dev/data of=/dev/vdb bs=1M conv=fsync && md5sum /dev/data")
         self.assertFalse(wait_until(5, lambda: output(pid), 0.5))
         self.ceph.run("ceph", "osd", "pool", "set-quota", "small", "max_bytes", "0")

@@ -91,7 +91,9 @@ static int configure(const struct worker_ceph *ceph)
 enum atl_code worker_ceph_fail(const struct worker_ceph *ceph, int result, struct atl_error *err)
 {
     if (result == -ETIMEDOUT)
-        return atl_fail(err, ATL_E_IO, "monhost", "no Ceph monitor answers");
+        return atl_fail(err, ATL_E_IO, "monhost",
+                        "no Ceph monitor answers client.%s; check monhost, and also username and keyring",
+                        ceph->user);
     if (result == -EACCES || result == -EPERM || result == -EOPNOTSUPP || result == -ENOENT)
         return atl_fail(err, ATL_E_IO, "keyring", "Ceph refuses client.%s; check username and keyring",
                         ceph->user);
@@ -146,6 +148,7 @@ enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *
         return atl_fail(err, ATL_E_IO, "pool", "cannot open the Ceph pool '%s': %s", ret_ceph->pool,
                         result == -ENOENT ? "it does not exist" : strerror(-result));
     kept.io = ret_ceph->io;
+    RADOS(set_pool_full_try)(ret_ceph->io); /* on a full pool, a removal works and a creation fails at once */
     RADOS(ioctx_set_namespace)(ret_ceph->io, call->settings->namespace_);
     return ATL_OK;
 }
@@ -173,8 +176,8 @@ enum atl_code worker_rbd_check(const struct worker_call *call, int result, const
     if (result == -EBUSY)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "cannot %s '%s': a client or a linked clone uses it", what,
                         volume);
-    const enum atl_code code = result == -EEXIST                        ? ATL_E_EXISTS
-                               : result == -ENOSPC || result == -EDQUOT ? ATL_E_LIMIT
-                                                                        : ATL_E_IO;
-    return atl_fail(err, code, NULL, "cannot %s '%s': %s", what, volume, strerror(-result));
+    if (result == -ENOSPC || result == -EDQUOT)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "cannot %s '%s': the Ceph pool is full", what, volume);
+    return atl_fail(err, result == -EEXIST ? ATL_E_EXISTS : ATL_E_IO, NULL, "cannot %s '%s': %s", what,
+                    volume, strerror(-result));
 }

@@ -67,10 +67,15 @@ enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_l
     char *report = NULL;
     if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
         return ATL_E_INVALID;
-    const enum atl_code code = worker_lvm_run(call, words, &report, err);
-    if (code == ATL_OK)
-        *ret_lvs = worker_lvs_read(report, call->arena);
-    return code;
+    struct atl_error cause = {0};
+    const enum atl_code code = worker_lvm_run(call, words, &report, &cause);
+    if (code != ATL_OK && strstr(cause.text, "Cannot process volume group") != NULL)
+        return atl_fail(err, code, "vgname", "lvm does not find the volume group '%s'",
+                        call->settings->vgname);
+    if (code != ATL_OK)
+        return atl_fail(err, code, NULL, "%s", cause.text);
+    *ret_lvs = worker_lvs_read(report, call->arena);
+    return ATL_OK;
 }
 
 /* One volume group can hold storages of both types, and the volumes of the host. */

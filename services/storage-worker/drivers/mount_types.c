@@ -267,7 +267,13 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
         atl_arena_format(arena, "%s:%s", ceph.monitors != NULL ? ceph.monitors : "", cephfs_folder(call));
     const char *const argv[] = {"mount.ceph", source, call->settings->path, "-o", with_options(call, options),
                                 NULL};
-    return run_mount(call, argv, "ceph-common", err);
+    struct atl_error cause = {0};
+    code = run_mount(call, argv, "ceph-common", &cause);
+    return code == ATL_OK ? code
+                          : atl_fail(err, code, cause.field, "%s%s", cause.text,
+                                     strstr(cause.text, "not supported") != NULL
+                                         ? "; set fuse=1 to mount it without the kernel"
+                                         : "");
 }
 
 /* The list of monitors may change while the file system stays the same. */
