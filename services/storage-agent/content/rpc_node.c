@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "content/alias.h"
 #include "content/volume_tasks.h"
 #include "core/lun.h"
 #include "storage.h"
@@ -565,6 +566,35 @@ static void remove_and_wait(struct storage_job *job, const ProtobufCMessage *spe
     storage_job_free(job);
 }
 
+static void check_aliases(struct storage_job *job)
+{
+    const struct storage_use *use = storage_alias_find(job, job->extra);
+    if (use != NULL)
+        storage_job_in_use(job, use);
+}
+
+static void start_removal(struct storage_job *job)
+{
+    const Atoll__Storage__V1__DeleteVolumeRequest *remove = (const void *)job->input;
+    if (job->code != ATL_OK) {
+        storage_job_fail(job);
+        return;
+    }
+    Atoll__Storage__V1__RemoveJob spec = pb_storage_remove_job();
+    spec.storage_cfg = job->config.text;
+    spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
+    const char *id =
+        atl_arena_format(&job->arena, "%s@%s",
+                         job->volume.vmid != 0 ? atl_arena_format(&job->arena, "%u", job->volume.vmid) : "",
+                         job->volume.storage);
+    if (remove->has_delay) {
+        remove_and_wait(job, &spec.base, id, remove->delay);
+        return;
+    }
+    storage_task_reply(job->agent, job->request, "imgdel", id, &spec.base);
+    storage_job_free(job);
+}
+
 static void rpc_delete_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Storage__V1__DeleteVolumeRequest *remove = (const void *)input;
@@ -587,19 +617,12 @@ static void rpc_delete_volume(struct atl_request *request, const ProtobufCMessag
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__RemoveJob spec = pb_storage_remove_job();
-    spec.storage_cfg = job->config.text;
-    spec.volid = atl_arena_strdup(&job->arena, volid);
-    const char *id =
-        atl_arena_format(&job->arena, "%s@%s",
-                         job->volume.vmid != 0 ? atl_arena_format(&job->arena, "%u", job->volume.vmid) : "",
-                         job->volume.storage);
-    if (remove->has_delay) {
-        remove_and_wait(job, &spec.base, id, remove->delay);
-        return;
-    }
-    storage_task_reply(job->agent, request, "imgdel", id, &spec.base);
-    storage_job_free(job);
+    job->extra = storage_alias_candidates(job);
+    job->finish = start_removal;
+    if (job->extra != NULL)
+        storage_job_submit(job, check_aliases);
+    else
+        start_removal(job);
 }
 
 void storage_serve_storage(struct storage_agent *agent)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "content/alias.h"
 #include "core/history.h"
 #include "drivers/device.h"
 #include "drivers/scratch.h"
@@ -160,25 +161,37 @@ static void rpc_release(struct atl_request *request, const ProtobufCMessage *inp
 
 /* --- Free and Resize --- */
 
-static void free_volume(struct storage_job *job)
-{
-    bool was_there = false;
-    job->code = storage_check_may_delete(job->storage, &job->err);
-    if (job->code != ATL_OK)
-        return;
-    job->code = job->driver->remove(job->storage, &job->volume, &was_there, &job->err);
-    Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
-    pb_storage_free_reply_set_was_there(reply, was_there);
-    job->output = &reply->base;
-}
-
-static void answer_kept(struct storage_job *job, uint32_t guest, const char *reason)
+static void set_kept(struct storage_job *job, uint32_t guest, const char *reason)
 {
     Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
     reply->kept = atl_arena_format(&job->arena, "volume '%s' is kept: guest %u %s",
                                    storage_volume_to_text(&job->volume, &job->arena), guest, reason);
     job->output = &reply->base;
+}
+
+static void answer_kept(struct storage_job *job, uint32_t guest, const char *reason)
+{
+    set_kept(job, guest, reason);
     storage_job_end(job);
+}
+
+static void free_volume(struct storage_job *job)
+{
+    const Atoll__Storage__V1__FreeRequest *params = (const void *)job->input;
+    const struct storage_use *alias = storage_alias_find(job, job->extra);
+    bool was_there = false;
+    if (alias != NULL && params->has_guest)
+        set_kept(job, alias->guest->vmid, atl_arena_format(&job->arena, "uses it as '%s'", alias->volid));
+    else if (alias != NULL)
+        storage_job_in_use(job, alias);
+    else
+        job->code = storage_check_may_delete(job->storage, &job->err);
+    if (alias != NULL || job->code != ATL_OK)
+        return;
+    job->code = job->driver->remove(job->storage, &job->volume, &was_there, &job->err);
+    Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+    pb_storage_free_reply_set_was_there(reply, was_there);
+    job->output = &reply->base;
 }
 
 static void rpc_free(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -205,6 +218,7 @@ static void rpc_free(struct atl_request *request, const ProtobufCMessage *input,
         answer_kept(job, params->guest, "has it on a storage that waits for the confirmation of an import");
     } else if (use == NULL) {
         storage_copies_stop_streams(job->agent->copies, &job->volume, NULL);
+        job->extra = storage_alias_candidates(job);
         storage_job_submit(job, free_volume);
     } else if (params->has_guest) {
         answer_kept(job, use->guest->vmid, "uses it");
@@ -241,6 +255,7 @@ static void rpc_resize(struct atl_request *request, const ProtobufCMessage *inpu
 /* --- ListOfGuest --- */
 
 struct guest_list {
+    struct storage_job *job;
     struct atl_arena *arena;
     const struct storage_definition *storage;
     bool container;
@@ -253,7 +268,9 @@ static bool add_volume(const struct storage_volume *volume, const struct storage
 {
     struct guest_list *list = user;
     list->volumes = atl_arena_grow(list->arena, list->volumes, list->count, &list->capacity, sizeof(void *));
-    list->volumes[list->count++] = info_of(list->arena, list->storage, volume, info, list->container);
+    Atoll__Storage__V1__VolumeInfo *out = info_of(list->arena, list->storage, volume, info, list->container);
+    pb_storage_volume_info_set_place(out, storage_alias_place(list->job, list->storage, volume));
+    list->volumes[list->count++] = out;
     return true;
 }
 
@@ -296,6 +313,7 @@ static void rpc_list_of_guest(struct atl_request *request, const ProtobufCMessag
     size_t count = 0;
     const uint32_t *containers = storage_container_ids(job->agent, &job->arena, &count);
     struct guest_list *list = atl_arena_new(&job->arena, struct guest_list);
+    list->job = job;
     list->arena = &job->arena;
     list->container = storage_id_in(containers, count, params->vmid);
     job->extra = list;

@@ -16,7 +16,7 @@ struct comparison {
     struct atl_buf *changes;
 };
 
-/* Two storages may share a folder. Deleting the second name of a volume would destroy the first. */
+/* Two storages may show the same data. Deleting the second name of a volume would destroy the first. */
 static bool is_unlisted(const struct compute_rescan *rescan, size_t index)
 {
     const Atoll__Storage__V1__VolumeInfo *volume = rescan->volumes[index];
@@ -25,7 +25,8 @@ static bool is_unlisted(const struct compute_rescan *rescan, size_t index)
         return false;
     for (size_t i = 0; i < rescan->count; i++) {
         const Atoll__Storage__V1__VolumeInfo *other = rescan->volumes[i];
-        if (strcmp(other->path, volume->path) == 0 &&
+        const bool has_places = other->place != NULL && volume->place != NULL;
+        if (strcmp(has_places ? other->place : other->path, has_places ? volume->place : volume->path) == 0 &&
             (i < index || atl_volid_named(rescan->text, rescan->size, other->volid)))
             return false;
     }

@@ -1,0 +1,79 @@
+/* See alias.h. */
+#include "content/alias.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#include "core/identity.h"
+#include "core/plan.h"
+
+static const char *identity_of(struct storage_job *job, const struct storage_definition *storage)
+{
+    char *id = atl_arena_alloc(&job->arena, ATL_DIGEST_SIZE);
+    storage_identity(storage, job->agent->node, id);
+    return id;
+}
+
+const char *storage_alias_place(struct storage_job *job, const struct storage_definition *storage,
+                                const struct storage_volume *volume)
+{
+    const char *path = storage_volume_path(storage, volume, &job->arena);
+    struct stat folder;
+    if (path == NULL || strcmp(storage->type_name, "plugin") == 0)
+        return atl_arena_format(&job->arena, "%s/%s", identity_of(job, storage), volume->file);
+    if (storage_access_of(storage) == STORAGE_DEVICES ||
+        stat(atl_arena_strndup(&job->arena, path, (size_t)(strrchr(path, '/') - path)), &folder) != 0)
+        return path;
+    return atl_arena_format(&job->arena, "%ju:%ju/%s", (uintmax_t)folder.st_dev, (uintmax_t)folder.st_ino,
+                            volume->file);
+}
+
+static bool is_candidate(const struct storage_job *job, const struct storage_use *use)
+{
+    struct storage_volume volume;
+    if (use->storage == NULL || use->storage == job->storage || strncmp(use->key, "unused", 6) == 0 ||
+        !(use->storage->shared || strcmp(use->guest->node, job->agent->node) == 0))
+        return false;
+    return storage_volume_parse(use->volid, NULL, &volume, NULL) == ATL_OK &&
+           volume.vmid == job->volume.vmid && strcmp(volume.file, job->volume.file) == 0;
+}
+
+struct storage_uses *storage_alias_candidates(struct storage_job *job)
+{
+    struct storage_uses uses = {.arena = &job->arena, .config = &job->config};
+    size_t kept = 0;
+    if (job->volume.content != STORAGE_IMAGES && job->volume.content != STORAGE_ROOTDIR)
+        return NULL;
+    storage_read_uses(job->agent, job->volume.file, &uses);
+    for (size_t i = 0; i < uses.count; i++)
+        if (is_candidate(job, &uses.items[i]))
+            uses.items[kept++] = uses.items[i];
+    uses.count = kept;
+    return kept > 0 ? atl_arena_copy(&job->arena, &uses, sizeof uses) : NULL;
+}
+
+/* The place of a device is in its settings. A folder may hang, so its storage must be active first. */
+static const char *place_if_known(struct storage_job *job, const struct storage_definition *storage)
+{
+    const struct storage_driver *driver = NULL;
+    const bool is_known = storage_access_of(storage) == STORAGE_DEVICES ||
+                          (storage_is_on_node(storage, job->agent->node) &&
+                           storage_driver_require(storage, &driver, NULL) == ATL_OK &&
+                           driver->activate(storage, NULL) == ATL_OK);
+    return is_known ? storage_alias_place(job, storage, &job->volume) : NULL;
+}
+
+const struct storage_use *storage_alias_find(struct storage_job *job, const struct storage_uses *candidates)
+{
+    const char *place = candidates != NULL ? place_if_known(job, job->storage) : NULL;
+    for (size_t i = 0; place != NULL && i < candidates->count; i++) {
+        const struct storage_definition *other = candidates->items[i].storage;
+        if (strcmp(identity_of(job, other), identity_of(job, job->storage)) == 0 &&
+            strcmp(other->dirs[STORAGE_IMAGES], job->storage->dirs[STORAGE_IMAGES]) == 0)
+            return &candidates->items[i]; /* two mounts of one share can have different devices */
+        const char *other_place = place_if_known(job, other);
+        if (other_place != NULL && strcmp(other_place, place) == 0)
+            return &candidates->items[i];
+    }
+    return NULL;
+}
