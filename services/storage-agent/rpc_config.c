@@ -336,6 +336,17 @@ static enum atl_code change_settings(struct storage_job *job, const struct stora
     return storage_config_change(&job->config, (const void *)job->input, &job->arena, change);
 }
 
+static bool changes_text(const char *old, const char *new)
+{
+    return new != NULL && (old == NULL || strcmp(old, new) != 0);
+}
+
+static bool hides_volumes(const Atoll__Storage__V1__Config *old, const Atoll__Storage__V1__Config *new)
+{
+    return new != NULL && ((new->disable && !old->disable) || changes_text(old->pool, new->pool) ||
+                           changes_text(old->namespace_, new->namespace_));
+}
+
 void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct storage_job *job = storage_job_new(user, request, input, NULL);
@@ -366,8 +377,7 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
             take_credential(job, credential_path_of(job, storage), update->config, update->delete_);
         job->input = &copy->base;
     }
-    if (job->code == ATL_OK && storage != NULL && !storage_settings(storage)->disable &&
-        update->config != NULL && update->config->disable)
+    if (job->code == ATL_OK && storage != NULL && hides_volumes(storage_settings(storage), update->config))
         warn_if_used(job, storage);
     if (job->credential != NULL && is_esxi(reply->type))
         storage_esxi_forget(update->storage);

@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/loop.h>
+#include <linux/major.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "drivers/lxc.h"
@@ -113,7 +115,9 @@ static const char *mounted_device(pid_t monitor, const char *mount_point, struct
         char *rest = line;
         const char *source = strsep(&rest, " ");
         const char *target = strsep(&rest, " ");
-        if (target != NULL && strcmp(target, mount_point) == 0 && strncmp(source, "/dev/", 5) == 0)
+        struct stat about;
+        if (target != NULL && strcmp(target, mount_point) == 0 && stat(source, &about) == 0 &&
+            S_ISBLK(about.st_mode))
             device = atl_arena_strdup(arena, source);
     }
     (void)fclose(file); /* read-only */
@@ -126,7 +130,8 @@ static enum atl_code grow_mounted(const char *device, const char *folder, struct
 {
     ATL_CLOSE_AT_EXIT int device_fd = open(device, O_RDONLY | O_CLOEXEC);
     ATL_CLOSE_AT_EXIT int folder_fd = device_fd >= 0 ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    const bool is_loop = strncmp(device, "/dev/loop", 9) == 0;
+    struct stat node;
+    const bool is_loop = fstat(device_fd, &node) == 0 && major(node.st_rdev) == LOOP_MAJOR;
     struct statvfs about;
     uint64_t size_bytes = 0;
     if (folder_fd < 0 || fstatvfs(folder_fd, &about) != 0 ||

@@ -96,8 +96,8 @@ enum atl_code compute_guest_remove_leftovers(struct compute_guest_task *guest, b
                                              struct atl_error *err)
 {
     const char *label = guest->kind->label;
-    atl_task_log(guest->task, "the creation of %s %" PRIu32 " was interrupted; removing its leftovers", label,
-                 guest->vmid);
+    atl_task_log(guest->task, "the creation of %s %" PRIu32 " did not complete; removing its leftovers",
+                 label, guest->vmid);
     bool complete = true;
     enum atl_code code = may_have_volumes ? compute_guest_free_unreferenced(guest, &complete, err) : ATL_OK;
     if (code == ATL_OK && !complete) /* a new guest with this id would find the volumes */

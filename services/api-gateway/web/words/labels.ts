@@ -379,6 +379,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     smbios1: ['SMBIOS', 'SMBIOS'],
     smbversion: ['SMB version', 'SMB 버전'],
     snapname: ['Snapshot', '스냅샷'],
+    'snapshot-as-volume-chain': ['Snapshots as chains', '체인 방식 스냅샷'],
     'snapshot-schedule': ['Automatic snapshots', '자동 스냅샷'],
     snapshots: ['Snapshots', '스냅샷'],
     sockets: ['Sockets', '소켓'],
