@@ -139,3 +139,9 @@ void atl_volid_search_file(struct atl_volid_search *search, const char *path, co
     if (guest != 0 && guest != search->except && atl_volid_named(text, size, search->volid))
         search->found = guest;
 }
+
+uint64_t atl_volid_image_bytes(uint64_t used_bytes)
+{
+    const uint64_t gib = UINT64_C(1) << 30;
+    return (used_bytes + used_bytes / 4 + gib / 2 + gib - 1) / gib * gib;
+}

@@ -14,6 +14,10 @@ uint32_t atl_volid_owner(const char *volid);
 /* Is the volume a folder instead of an image or a device? */
 bool atl_volid_is_folder(const char *volid);
 
+/* Returns the size of the image for a folder without a quota. It leaves room for the tables and for growth.
+ */
+uint64_t atl_volid_image_bytes(uint64_t used_bytes);
+
 /* Is the name, without its storage, that of a LUN: "lun1" or "0.0.1.scsi-36001405abc"? It has no owner. */
 bool atl_volid_is_lun_name(const char *name);
 

@@ -265,6 +265,42 @@ class Rbd(Disks, unittest.TestCase):
                 f"{BUILD}/bin/atoll-storage-driver {env.folder}/driver {env.folder}/driver", "pool=vms",
                 f"monhost={ceph.monhost}", timeout=300)
 
+    def test_a_volume_with_two_ids_is_not_deleted(self) -> None:
+        os.symlink(f"{env.node.state_dir}/local", f"{env.folder}/link")
+        pvesm("add", "rbd", "same-pool", "--pool", "vms", "--monhost", ceph.monhost, "--keyring", f"{ceph.folder}/keyring")
+        self.addCleanup(rest.delete, "/storage/same-pool")
+        rest.post("/storage", storage="same-folder", type="dir", path=f"{env.folder}/link", content="images")
+        self.addCleanup(rest.delete, "/storage/same-folder")
+        do("post", "qemu", vmid=100, memory=32, scsi0="ceph:0.001", scsi1="local:0.001,format=raw")
+        env.run("env", f"ATOLL_RUN_DIR={env.node.run_dir}", f"{BUILD}/bin/qm", "rescan")
+        self.assertNotIn("unused0", do("get", "qemu", 100, "config"))
+        for volid in ("same-pool:vm-100-disk-0", "same-folder:100/vm-100-disk-0.raw"):
+            self.assertIn("guest 100 uses it", pvesm("free", volid, check=False).stderr)
+            do("put", "qemu", 100, "config", scsi2=volid)
+            for key in ("scsi2", "unused0"):
+                do("put", "qemu", 100, "config", delete=key)
+            self.assertIn(volid, volumes(volid.split(":")[0]))
+
+    def test_a_running_vm_moves_a_disk_of_odd_size_into_a_file(self) -> None:
+        ceph.run("rbd", "create", "--size=5243392B", "vms/vm-100-disk-0")
+        do("post", "qemu", vmid=100, memory=32, vga="none", scsi0="ceph:vm-100-disk-0", start=1)
+        do("post", "qemu", 100, "move_disk", disk="scsi0", storage="local", delete=1)
+        do("post", "qemu", 100, "status", "stop")
+        do("post", "qemu", 100, "status", "start")
+
+    def test_a_folder_without_a_size_arrives_and_keeps_its_clones(self) -> None:
+        env.make_ct(100, rootfs="local:0")
+        self.in_ct(100, "echo kept >/file")
+        do("post", "lxc", 100, "status", "stop")
+        do("post", "lxc", 100, "move_volume", volume="rootfs", storage="ceph", delete=1)
+        self.assertEqual(do("get", "lxc", 100, "config")["rootfs"], "ceph:vm-100-disk-0,size=1G")
+        do("post", "lxc", 100, "template")
+        do("post", "lxc", 100, "clone", newid=101)
+        with self.assertRaisesRegex(TaskError, "still in use by guest 101"):
+            do("delete", "lxc", 100)
+        do("post", "lxc", 101, "status", "start")
+        self.assertEqual(self.in_ct(101, "cat /file"), "kept")
+
     def test_the_key_stays_secret(self) -> None:
         key = ceph.run("ceph-authtool", f"{ceph.folder}/keyring", "--print-key").strip()
         do("post", "qemu", vmid=100, memory=32, scsi0="ceph:0.001", ide2="ceph:cloudinit", start=1)
@@ -350,6 +386,13 @@ class Btrfs(Disks, unittest.TestCase):
             env.run("btrfs", "subvolume", "create", f"{btrfs}/images/100/subvol-100-disk-0.subvol/{path}")
         do("delete", "storage", "butter", "content", "100%2Fsubvol-100-disk-0.subvol")
         self.assertEqual(os.listdir(f"{btrfs}/images/100"), [])
+
+    def test_a_rollback_restores_the_quota(self) -> None:
+        env.make_ct(100, rootfs="butter:0.03125")
+        do("post", "lxc", 100, "snapshot", snapname="one")
+        do("put", "lxc", 100, "resize", disk="rootfs", size="64M")
+        do("post", "lxc", 100, "snapshot", "one", "rollback")
+        self.assertEqual([row["size"] for row in do("get", "storage", "butter", "content")], [32 << 20])
 
     def test_a_folder_becomes_an_image_without_quotas(self) -> None:
         env.make_ct(100, rootfs="butter:0.03")

@@ -123,10 +123,12 @@ class Streams(unittest.TestCase):
 
     def test_a_container_keeps_its_quota(self) -> None:
         shell(1, f"pct create 201 local:vztmpl/{os.path.basename(guests.TEMPLATE)} --rootfs one:0.0625")
-        shell(1, f"echo first >{FOLDER}/file; pct snapshot 201 sa; echo second >{FOLDER}/file; pct migrate 201 l2")
-        self.assertEqual(shell(2, f"zfs get -Hpo value refquota {FOLDER[1:]}"), str(64 << 20))
+        shell(1, f"echo first >{FOLDER}/file; pct snapshot 201 sa; echo second >{FOLDER}/file")
+        shell(1, "pct resize 201 rootfs 96M; pct migrate 201 l2")
+        self.assertEqual(shell(2, f"zfs get -Hpo value refquota {FOLDER[1:]}"), str(96 << 20))
         self.assertEqual(shell(2, "pct start 201 >&2; pct exec 201 -- cat /file"), "second")
         self.assertEqual(shell(2, "pct rollback 201 sa >&2; pct start 201 >&2; pct exec 201 -- cat /file"), "first")
+        self.assertEqual(shell(2, f"zfs get -Hpo value refquota {FOLDER[1:]}"), str(64 << 20))
 
 
 class San(unittest.TestCase):

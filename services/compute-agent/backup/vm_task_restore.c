@@ -48,7 +48,8 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
     const char **volumes = compute_file_volumes(&worker->file, vmid);
     enum atl_code code = ATL_OK;
     for (const char **volid = volumes; code == ATL_OK && *volid != NULL; volid++)
-        code = compute_volume_is_base(*volid) ? compute_vm_check_no_clones(worker, *volid, err) : ATL_OK;
+        code = compute_volume_is_base(*volid) ? compute_guest_check_no_clones(&worker->guest, *volid, err)
+                                              : ATL_OK;
     const char *snapshots = compute_restore_list_snapshots(&worker->file);
     if (code == ATL_OK && snapshots[0] != '\0')
         code = compute_vm_write_note(worker, "snapshots", snapshots, err);

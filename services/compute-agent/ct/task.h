@@ -116,4 +116,7 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec
 enum atl_code compute_ct_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
                                      struct atl_error *err);
 
+/* Replaces a volume by its copy in the settings. An image that was a folder brings its size. */
+void compute_ct_use_copy(struct compute_ct_task *worker, const char *volume, const char *copy);
+
 #endif

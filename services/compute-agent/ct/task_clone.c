@@ -85,7 +85,7 @@ static enum atl_code add_volume(struct compute_clone *clone, const struct comput
     if (code != ATL_OK)
         return code;
     op->created[op->created_count++] = copy;
-    compute_ct_replace_volume(&worker->doc, volume->volid, copy);
+    compute_ct_use_copy(worker, volume->volid, copy);
     compute_crash_at_step(worker->task, "ct-clone-copied");
     return ATL_OK;
 }

@@ -1,6 +1,8 @@
 /* Reads, locks and unlocks a container's file for operation/frame.h; see journal.h. */
 #include "core/ct/slots.h"
 #include "ct/journal.h"
+#include "pure/number.h"
+#include "pure/volid.h"
 
 static enum atl_code read_file(struct compute_op *op, struct atl_error *err)
 {
@@ -50,9 +52,14 @@ static struct compute_op_volume *list_volumes(struct compute_op *op, const char 
         atl_arena_array(&worker->arena, struct compute_op_volume, file->config->n_mp + 2);
     size_t count = 0;
     for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(file->config, &worker->arena);
-         slot->name != NULL; slot++)
+         slot->name != NULL; slot++) {
+        uint64_t bytes = 0;
+        const bool has_quota = atl_volid_is_folder(*slot->volume) && *slot->size != NULL &&
+                               atl_size_from_text(*slot->size, &bytes);
         if (!slot->repeated)
-            volumes[count++] = (struct compute_op_volume){.name = slot->name, .volid = *slot->volume};
+            volumes[count++] = (struct compute_op_volume){
+                .name = slot->name, .volid = *slot->volume, .quota_bytes = has_quota ? bytes : 0};
+    }
     volumes[count] = (struct compute_op_volume){0};
     return volumes;
 }

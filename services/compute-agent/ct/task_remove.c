@@ -57,6 +57,20 @@ static enum atl_code clean_up(struct compute_ct_task *worker, struct atl_error *
                           : code;
 }
 
+/* A storage that is gone does not keep the template. */
+static enum atl_code check_no_clones(struct compute_ct_task *worker, struct atl_error *err)
+{
+    size_t count = 0;
+    char *const *volumes = compute_ct_doc_volumes(&worker->doc, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct atl_error cause = {0};
+        if (compute_ct_volume_owned(volumes[i], worker->vmid) &&
+            compute_guest_check_no_clones(&worker->guest, volumes[i], &cause) == ATL_E_EXISTS)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s", cause.text);
+    }
+    return ATL_OK;
+}
+
 static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, struct atl_error *err)
 {
     struct compute_ct_run run;
@@ -70,7 +84,7 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
         return atl_fail(err, ATL_E_STATE, NULL, "can't remove CT %" PRIu32 " - protection mode enabled",
                         worker->vmid);
     if (!worker->driver->running(&worker->host, worker->vmid, &run))
-        return ATL_OK;
+        return config->template_ && !is_retry ? check_no_clones(worker, err) : ATL_OK;
     if (!force)
         return atl_fail(err, ATL_E_STATE, NULL, "unable to destroy CT %" PRIu32 " - container is running",
                         worker->vmid);

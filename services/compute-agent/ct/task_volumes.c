@@ -11,6 +11,7 @@
 #include "guest/cleanup.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
+#include "pure/volid.h"
 
 /* --- templates --- */
 
@@ -128,11 +129,26 @@ static enum atl_code copy_volume(struct compute_op *op, Atoll__Storage__V1__Copy
     return compute_guest_copy_volume(op->guest, request, ret_volid, err);
 }
 
+void compute_ct_use_copy(struct compute_ct_task *worker, const char *volume, const char *copy)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    compute_ct_replace_volume(&worker->doc, volume, copy);
+    if (!atl_volid_is_folder(volume) || atl_volid_is_folder(copy) ||
+        compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, copy, &info, NULL) !=
+            ATL_OK)
+        return; /* a rescan corrects the size */
+    for (const struct compute_ct_slot *slot =
+             compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
+         slot->name != NULL; slot++)
+        if (strcmp(*slot->volume, copy) == 0)
+            *slot->size = compute_ct_size_text(info->size_bytes, &worker->arena);
+}
+
 static enum atl_code commit_move(struct compute_op *op, const char *volid, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
     const char *old = compute_ct_slot_volume(&worker->doc, op->disk);
-    compute_ct_replace_volume(&worker->doc, old, volid);
+    compute_ct_use_copy(worker, old, volid);
     if (!compute_ct_add_unused(worker->doc.now->config, old, &worker->arena))
         return atl_fail(err, ATL_E_LIMIT, NULL, "all slots from unused0 to unused255 are occupied");
     if (!worker->spec->move_volume->delete_)

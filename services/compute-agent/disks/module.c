@@ -9,7 +9,6 @@ static void module_attach(void)
     compute_vm_hooks.wake = compute_vm_wake;
     compute_vm_hooks.discard_memory = compute_vm_discard_memory;
     compute_vm_hooks.check_no_readers = compute_vm_check_no_readers;
-    compute_vm_hooks.check_no_clones = compute_vm_check_no_clones;
     compute_vm_hooks.hibernate = compute_vm_hibernate;
     compute_vm_hooks.sweep_operations = compute_vm_operation_sweep;
     compute_vm_hooks.repair_operation = compute_vm_operation_repair;

@@ -226,7 +226,8 @@ static struct compute_op_volume *list_volumes(struct compute_op *op, const char 
     count = 0;
     for (struct compute_disk *disk = disks; disk->name != NULL; disk++)
         if (compute_disk_has_state(disk))
-            volumes[count++] = (struct compute_op_volume){disk->name, disk->volid, disk};
+            volumes[count++] =
+                (struct compute_op_volume){.name = disk->name, .volid = disk->volid, .setting = disk};
     volumes[count] = (struct compute_op_volume){0};
     return volumes;
 }

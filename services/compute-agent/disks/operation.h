@@ -96,9 +96,6 @@ ATL_MUST_CHECK enum atl_code compute_vm_discard_memory(struct compute_vm_task *w
 /* Errors: ATL_E_STATE a clone is reading the guest's disks. */
 ATL_MUST_CHECK enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker,
                                                          struct atl_error *err);
-/* Errors: ATL_E_STATE another guest uses the volume or a linked clone of it. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_no_clones(struct compute_vm_task *worker, const char *volid,
-                                                        struct atl_error *err);
 
 /* --- the tasks --- */
 

@@ -57,7 +57,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     if (code == ATL_OK)
         code = compute_vm_volume_info(worker, disk->volid, &info, err);
     if (code == ATL_OK && move->delete_source)
-        code = compute_vm_check_no_clones(worker, disk->volid, err);
+        code = compute_guest_check_no_clones(&worker->guest, disk->volid, err);
     if (code != ATL_OK)
         return code;
     const char *prefix = atl_arena_format(&worker->arena, "%s:", worker->spec->storage);
@@ -212,7 +212,7 @@ static enum atl_code check_handover(struct compute_op *op, struct atl_error *err
     if (worker->file.main->config->protection)
         return atl_fail(err, ATL_E_STATE, "disk", "can't remove %s - protection mode enabled", disk->name);
     enum atl_code code = check_disk(worker, disk, true, err);
-    return code == ATL_OK ? compute_vm_check_no_clones(worker, disk->volid, err) : code;
+    return code == ATL_OK ? compute_guest_check_no_clones(&worker->guest, disk->volid, err) : code;
 }
 
 static enum atl_code commit_handover(struct compute_vm_task *worker, const struct compute_guest_task *target,

@@ -1,24 +1,5 @@
-/* The task that turns a VM into a template, and the check that protects base volumes. */
-#include "atoll/storage/v1/volume.msg.h"
+/* The task that turns a VM into a template. */
 #include "disks/operation.h"
-
-enum atl_code compute_vm_check_no_clones(struct compute_vm_task *worker, const char *volid,
-                                         struct atl_error *err)
-{
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
-    const ProtobufCMessage *output = NULL;
-    pb_storage_free_request_copy_volid(&request, &worker->arena, volid);
-    pb_storage_free_request_set_guest(&request, worker->spec->vmid);
-    pb_storage_free_request_set_dry_run(&request, true);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Free, &request.base, 0,
-                                       &worker->arena, &output, err);
-    uint32_t user = code == ATL_OK ? ((const Atoll__Storage__V1__FreeReply *)output)->used_by : 0;
-    if (user == 0)
-        return code;
-    return atl_fail(err, ATL_E_STATE, NULL,
-                    "volume '%s' is still in use by guest %" PRIu32 ", as a linked clone or a disk", volid,
-                    user);
-}
 
 enum atl_code compute_vm_check_template(struct compute_op *op, struct atl_error *err)
 {

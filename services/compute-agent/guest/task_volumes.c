@@ -45,14 +45,15 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, char *job, c
     }
 }
 
-enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, enum compute_volume_step step,
-                                            const char *volid, const char *name, struct atl_error *err)
+static enum atl_code run_step(struct compute_guest_task *guest, enum compute_volume_step step,
+                              const char *volid, const char *name, uint64_t quota_bytes,
+                              struct atl_error *err)
 {
     const struct {
         const struct atl_rpc *rpc;
         const char *label;
     } steps[] = {
-        [COMPUTE_VOLUME_DRAFT] = {&atl_rpc_storage_v1_Volumes_Snapshot, "copying"},
+        [COMPUTE_VOLUME_DRAFT] = {&atl_rpc_storage_v1_Volumes_Snapshot, "preparing the snapshot of"},
         [COMPUTE_VOLUME_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_Snapshot, "taking the snapshot of"},
         [COMPUTE_VOLUME_FIND_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_FindSnapshot, "checking"},
         [COMPUTE_VOLUME_ROLLBACK] = {&atl_rpc_storage_v1_Volumes_Rollback, "rolling back"},
@@ -65,6 +66,8 @@ enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, en
     pb_storage_snapshot_request_copy_volid(&request, guest->arena, volid);
     pb_storage_snapshot_request_copy_name(&request, guest->arena, name);
     pb_storage_snapshot_request_set_draft(&request, step == COMPUTE_VOLUME_DRAFT);
+    if (quota_bytes != 0)
+        pb_storage_snapshot_request_set_quota_bytes(&request, quota_bytes);
     enum atl_code code = cancellable ? compute_guest_renew_lock(guest, err) : ATL_OK;
     if (code == ATL_OK)
         code = call_to_the_end(guest, steps[step].rpc, &request.base, &output, err);
@@ -72,6 +75,36 @@ enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, en
         return code;
     const char *label = atl_arena_format(guest->arena, "%s '%s'", steps[step].label, volid);
     return wait_for_job(guest, ((const Atoll__Storage__V1__VolumeJob *)output)->job, label, cancellable, err);
+}
+
+enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, enum compute_volume_step step,
+                                            const char *volid, const char *name, struct atl_error *err)
+{
+    return run_step(guest, step, volid, name, 0, err);
+}
+
+enum atl_code compute_guest_roll_back_volume(struct compute_guest_task *guest, const char *volid,
+                                             const char *name, uint64_t quota_bytes, struct atl_error *err)
+{
+    return run_step(guest, COMPUTE_VOLUME_ROLLBACK, volid, name, quota_bytes, err);
+}
+
+enum atl_code compute_guest_check_no_clones(struct compute_guest_task *guest, const char *volid,
+                                            struct atl_error *err)
+{
+    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    const ProtobufCMessage *output = NULL;
+    pb_storage_free_request_set_volid(&request, volid);
+    pb_storage_free_request_set_guest(&request, guest->vmid);
+    pb_storage_free_request_set_dry_run(&request, true);
+    const enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Free, &request.base, 0,
+                                             guest->arena, &output, err);
+    const uint32_t user = code == ATL_OK ? ((const Atoll__Storage__V1__FreeReply *)output)->used_by : 0;
+    if (user == 0)
+        return code;
+    return atl_fail(err, ATL_E_EXISTS, NULL,
+                    "volume '%s' is still in use by guest %" PRIu32 ", as a linked clone or a disk", volid,
+                    user);
 }
 
 bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *value)

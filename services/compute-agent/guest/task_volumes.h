@@ -20,6 +20,15 @@ ATL_MUST_CHECK enum atl_code compute_guest_snapshot_volume(struct compute_guest_
                                                            enum compute_volume_step step, const char *volid,
                                                            const char *name, struct atl_error *err);
 
+/* The step ROLLBACK, which also lowers the quota of a folder, unless quota_bytes is 0. */
+ATL_MUST_CHECK enum atl_code compute_guest_roll_back_volume(struct compute_guest_task *guest,
+                                                            const char *volid, const char *name,
+                                                            uint64_t quota_bytes, struct atl_error *err);
+
+/* Errors: ATL_E_EXISTS another guest uses the volume or a linked clone of it. */
+ATL_MUST_CHECK enum atl_code compute_guest_check_no_clones(struct compute_guest_task *guest,
+                                                           const char *volid, struct atl_error *err);
+
 /*
  * True if the value of a setting names a volume of the guest that this node lacks. A pending disk is not
  * replicated, so a guest that has failed over may have left it behind.

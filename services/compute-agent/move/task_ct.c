@@ -15,6 +15,7 @@
 #include "move/hooks.h"
 #include "move/module.h"
 #include "move/task_ct.h"
+#include "pure/volid.h"
 
 #define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */
 #define START_TIME  (90 * ATL_SECOND)
@@ -178,7 +179,7 @@ static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct comp
     if (code != ATL_OK)
         return code;
     move->used_bytes = ((const Atoll__Storage__V1__FolderMeasure *)output)->used_bytes;
-    move->size_bytes = compute_ct_move_image_bytes(move->used_bytes);
+    move->size_bytes = atl_volid_image_bytes(move->used_bytes);
     return ATL_OK;
 }
 

@@ -28,7 +28,8 @@ struct compute_operation {
 struct compute_op_volume {
     const char *name; /* of the setting; NULL ends a list */
     const char *volid;
-    void *setting; /* for the kind */
+    void *setting;        /* for the kind */
+    uint64_t quota_bytes; /* the size in the setting of a container; 0: none */
 };
 
 /* The frame reaches a guest's file and volumes through these functions. */

@@ -207,8 +207,8 @@ static enum atl_code roll_back(struct compute_op *op, struct atl_error *err)
     for (const struct compute_op_volume *volume = op->kind->volumes(op, op->snapname);
          code == ATL_OK && volume->name != NULL; volume++) {
         atl_task_log(op->guest->task, "%s: rolling back '%s'", volume->name, volume->volid);
-        code = compute_guest_snapshot_volume(op->guest, COMPUTE_VOLUME_ROLLBACK, volume->volid, op->snapname,
-                                             err);
+        code =
+            compute_guest_roll_back_volume(op->guest, volume->volid, op->snapname, volume->quota_bytes, err);
         compute_op_crash_at(op, "disk");
     }
     if (code != ATL_OK)

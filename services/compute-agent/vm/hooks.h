@@ -15,8 +15,6 @@ struct compute_vm_hooks {
     enum atl_code (*wake)(struct compute_vm_task *worker, struct atl_error *err);
     enum atl_code (*discard_memory)(struct compute_vm_task *worker, struct atl_error *err);
     enum atl_code (*check_no_readers)(struct compute_vm_task *worker, struct atl_error *err);
-    enum atl_code (*check_no_clones)(struct compute_vm_task *worker, const char *volid,
-                                     struct atl_error *err);
     atl_handler_fn *hibernate;
     void (*sweep_operations)(struct compute_vm_module *qemu);
     void (*repair_operation)(uint32_t vmid, void *qemu);

@@ -186,8 +186,8 @@ static enum atl_code check_bases(struct compute_vm_task *worker, struct atl_erro
     enum atl_code code = ATL_OK;
     for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid);
          code == ATL_OK && *volid != NULL; volid++)
-        code =
-            compute_volume_is_base(*volid) ? compute_vm_hooks.check_no_clones(worker, *volid, err) : ATL_OK;
+        code = compute_volume_is_base(*volid) ? compute_guest_check_no_clones(&worker->guest, *volid, err)
+                                              : ATL_OK;
     return code;
 }
 

@@ -40,6 +40,11 @@ static enum atl_code choose_format(const struct storage_definition *storage,
     if (has_ending && format != named)
         return atl_fail(err, ATL_E_INVALID, "format", "format '%s' does not match the name '%s'",
                         options->format, options->name);
+    if ((formats & 1U << format) == 0 && format == STORAGE_SUBVOL && options->size_bytes == 0)
+        return atl_fail(err, ATL_E_INVALID, "format",
+                        "storage '%s' cannot create volumes of format 'subvol', which the size 0 asks for; "
+                        "give a size, such as %s:8",
+                        storage->id, storage->id);
     if ((formats & 1U << format) == 0)
         return atl_fail(err, ATL_E_INVALID, "format", "storage '%s' cannot create volumes of format '%s'",
                         storage->id, storage_format_to_text(format));

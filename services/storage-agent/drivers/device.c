@@ -296,6 +296,7 @@ static enum atl_code device_find_snapshot(const struct storage_snapshot *snapsho
 static enum atl_code device_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     struct storage_worker_call call = snapshot_call(snapshot, "rollback");
+    call.size_bytes = snapshot->volume->format == STORAGE_SUBVOL ? snapshot->quota_bytes : 0;
     return change_inactive(snapshot->storage, snapshot->volume, &call, err);
 }
 

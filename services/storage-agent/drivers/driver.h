@@ -115,6 +115,7 @@ struct storage_snapshot {
     const struct storage_volume *volume;
     const char *name;
     struct storage_folder_copy *folder_copy; /* cancellation and progress */
+    uint64_t quota_bytes; /* a rollback lowers the quota of a folder to this; 0: it stays */
 };
 
 /* A volume that is open for a copy. The caller sets the descriptors to -1, and closes them in any case. */

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/chain.h"
 #include "files/mount.h"
+#include "pure/volid.h"
 #include "transfer/copy_job.h"
 #include "transfer/run.h"
 #include "volumes/snapshot_view.h"
@@ -183,6 +184,22 @@ static bool has_plain_ext4(const struct clone_op *op)
     return is_read && storage_image_is_plain_ext4(head);
 }
 
+/* A folder without a quota has no size for its image. */
+static enum atl_code choose_size(struct storage_copy *copy, struct atl_error *err)
+{
+    struct clone_op *op = copy->op;
+    struct storage_source source = {.fd = -1, .base_fd = -1};
+    if (op->volume.format != STORAGE_SUBVOL || copy->size_bytes != 0 || !op->options.format_is_wish ||
+        (copy->storage->formats & 1U << STORAGE_SUBVOL) != 0)
+        return ATL_OK;
+    const enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, err);
+    if (code == ATL_OK)
+        copy->size_bytes = op->options.size_bytes =
+            atl_volid_image_bytes(storage_folder_measure_for_image(source.fd));
+    storage_source_close(&source);
+    return code;
+}
+
 /* The volume of a container keeps its size: as a folder if the storage has quotas, and otherwise as an image.
  */
 static enum atl_code choose_kind(struct storage_copy *copy, bool *ret_changes, struct atl_error *err)
@@ -219,6 +236,8 @@ static void prepare_clone(struct storage_job *job)
     op->used_bytes = info.used_bytes;
     if (job->code == ATL_OK)
         job->code = copy->driver->activate(copy->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = choose_size(copy, &job->err);
     if (job->code == ATL_OK)
         job->code = choose_kind(copy, &changes_kind, &job->err);
     if (job->code == ATL_OK)

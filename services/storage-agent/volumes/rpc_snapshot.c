@@ -8,14 +8,18 @@ struct snapshot_op { /* in the arena of the copy */
     enum action action;
     struct storage_volume volume;
     const char *name;
+    uint64_t quota_bytes;
 };
 
 static void run_action(struct storage_copy *copy)
 {
     const struct snapshot_op *op = copy->op;
     struct storage_folder_copy folder_copy = {.cancel = &copy->cancel, .progress = &copy->progress};
-    const struct storage_snapshot snapshot = {
-        .storage = copy->storage, .volume = &op->volume, .name = op->name, .folder_copy = &folder_copy};
+    const struct storage_snapshot snapshot = {.storage = copy->storage,
+                                              .volume = &op->volume,
+                                              .name = op->name,
+                                              .quota_bytes = op->quota_bytes,
+                                              .folder_copy = &folder_copy};
     struct atl_error error = {0};
     enum atl_code code = copy->driver->activate(copy->storage, &error);
     if (code == ATL_OK && op->action == ROLL_BACK)
@@ -51,7 +55,8 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     if (action == ROLL_BACK || action == DELETE)
         storage_copies_stop_streams(agent->copies, &job->volume, action == DELETE ? params->name : NULL);
     struct snapshot_op *op = atl_arena_new(&copy->arena, struct snapshot_op);
-    *op = (struct snapshot_op){action, job->volume, atl_arena_strdup(&copy->arena, params->name)};
+    *op = (struct snapshot_op){action, job->volume, atl_arena_strdup(&copy->arena, params->name),
+                               params->quota_bytes};
     copy->op = op;
     copy->import_vmid = job->volume.vmid;
     copy->slot.volume = job->volume; /* for the log */

@@ -512,7 +512,11 @@ static enum atl_code btrfs_rollback(struct worker_call *call, struct atl_error *
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
     const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    return code == ATL_OK ? restore(&place, quota_of(&place), err) : code;
+    if (code != ATL_OK)
+        return code;
+    const uint64_t quota_bytes = quota_of(&place);
+    const uint64_t wanted_bytes = call->in->size_bytes;
+    return restore(&place, wanted_bytes != 0 && wanted_bytes < quota_bytes ? wanted_bytes : quota_bytes, err);
 }
 
 /* --- streams --- */

@@ -361,13 +361,19 @@ enum atl_code worker_zfs_rollback(struct worker_call *call, struct atl_error *er
 {
     struct worker_datasets datasets = {0};
     size_t index = 0;
-    const enum atl_code code = find_snapshot(call, &datasets, &index, err);
+    enum atl_code code = find_snapshot(call, &datasets, &index, err);
     if (code != ATL_OK)
         return code;
     while (++index < datasets.count)
         if (strncmp(datasets.items[index].snapshot, "__", 2) != 0)
             return atl_fail(err, ATL_E_INVALID, NULL, "snapshot '%s' is newer; delete it first",
                             datasets.items[index].snapshot);
-    return WORKER_ZFS(call, err, "rollback", "-r",
-                      worker_zfs_name(call, call->in->volume, call->in->snapshot));
+    const struct worker_dataset *volume = &datasets.items[0];
+    const uint64_t quota_bytes = call->in->size_bytes;
+    code =
+        WORKER_ZFS(call, err, "rollback", "-r", worker_zfs_name(call, call->in->volume, call->in->snapshot));
+    if (code == ATL_OK && volume->is_folder && quota_bytes != 0 && quota_bytes < volume->size_bytes)
+        /* ZFS refuses a quota below the data. The larger one then stays. */
+        (void)!WORKER_ZFS(call, NULL, "set", describe_quota(call, quota_bytes), volume->name);
+    return code;
 }

@@ -31,12 +31,14 @@ static const struct compute_ct_slot *find_volume(const struct compute_ct_slot *s
     return NULL;
 }
 
-static void add_slot(struct compute_ct_slot *slots, size_t *count, const char *name, char **volume)
+static void add_slot(struct compute_ct_slot *slots, size_t *count, const char *name, char **volume,
+                     char **size)
 {
     if (*volume == NULL || compute_ct_volume_kind(*volume) != COMPUTE_CT_VOLUME_EXISTING)
         return;
     bool repeated = find_volume(slots, *volume) != NULL;
-    slots[(*count)++] = (struct compute_ct_slot){.name = name, .volume = volume, .repeated = repeated};
+    slots[(*count)++] =
+        (struct compute_ct_slot){.name = name, .volume = volume, .size = size, .repeated = repeated};
 }
 
 struct compute_ct_slot *compute_ct_slots(const Atoll__Lxc__V1__Config *config, struct atl_arena *arena)
@@ -45,15 +47,15 @@ struct compute_ct_slot *compute_ct_slots(const Atoll__Lxc__V1__Config *config, s
         atl_arena_array(arena, struct compute_ct_slot, config->n_mp + config->n_unused + 2);
     size_t count = 0;
     if (config->rootfs != NULL)
-        add_slot(slots, &count, "rootfs", &config->rootfs->volume);
+        add_slot(slots, &count, "rootfs", &config->rootfs->volume, &config->rootfs->size);
     for (size_t i = 0; i < config->n_mp; i++)
         if (config->mp[i]->value != NULL)
             add_slot(slots, &count, atl_arena_format(arena, "mp%" PRIu32, config->mp[i]->index),
-                     &config->mp[i]->value->volume);
+                     &config->mp[i]->value->volume, &config->mp[i]->value->size);
     for (size_t i = 0; i < config->n_unused; i++)
         if (config->unused[i]->value != NULL)
             add_slot(slots, &count, atl_arena_format(arena, "unused%" PRIu32, config->unused[i]->index),
-                     &config->unused[i]->value->volume);
+                     &config->unused[i]->value->volume, NULL);
     return slots;
 }
 

@@ -10,6 +10,7 @@
 struct compute_ct_slot {
     const char *name; /* "rootfs", "mp0", "unused0"; NULL ends a list */
     char **volume;    /* points into the configuration */
+    char **size;      /* likewise; NULL for an unused volume */
     bool repeated;    /* an earlier slot has the same volume */
 };
 

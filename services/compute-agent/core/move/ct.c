@@ -181,12 +181,6 @@ void compute_ct_move_match_formats(struct compute_ct_move *moves, size_t count,
     }
 }
 
-uint64_t compute_ct_move_image_bytes(uint64_t used_bytes)
-{
-    const uint64_t gib = UINT64_C(1) << 30;
-    return (used_bytes + used_bytes / 4 + gib / 2 + gib - 1) / gib * gib;
-}
-
 /* Checks that all volumes copied to this storage fit. */
 static void check_space(const struct compute_ct_move *moves, size_t count,
                         const struct compute_ct_move_storage *storage, struct atl_errors *errors)

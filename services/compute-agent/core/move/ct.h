@@ -56,9 +56,6 @@ struct compute_ct_move_target {
 /* Chooses the folders that must become images. */
 void compute_ct_move_match_formats(struct compute_ct_move *moves, size_t count,
                                    const struct compute_ct_move_target *target);
-/* Returns the size of the image for a folder without a quota. It leaves room for the tables and for growth.
- */
-uint64_t compute_ct_move_image_bytes(uint64_t used_bytes);
 
 /* Adds an error for each obstacle to the migration, with its device or parameter name. */
 void compute_ct_move_check(const struct compute_ct_doc *doc, const struct compute_ct_move *moves,
