@@ -48,6 +48,14 @@ class Preconditions(unittest.TestCase):
                 done = testbed.exec(1, "atoll", "ct", "set", "200", f"--mp{shared}", f"s{shared}:0.01,mp=/m{shared}")
                 self.assertEqual("HA cannot recover guest 200" in done.stderr, not shared, done)
 
+        with self.subTest("the kind of a snapshot decides, not the setting of its storage"):
+            for vmid, is_chain in ((110, 1), (111, 0)):
+                rest.put("/storage/s0", **{"snapshot-as-volume-chain": is_chain})
+                rest.wait(rest.post("/nodes/n1/qemu", vmid=vmid, memory=64, scsi0="s0:0.001,format=qcow2"))
+                rest.wait(rest.post(f"/nodes/n1/qemu/{vmid}/snapshot", snapname="one"))
+                rest.put("/storage/s0", **{"snapshot-as-volume-chain": 1 - is_chain})
+                self.assertEqual(rest.get(f"/nodes/n1/qemu/{vmid}/migrate")["allowed_nodes"], [] if is_chain else ["n2"])
+
 
 if __name__ == "__main__":
     require_root("namespaces")

@@ -10,14 +10,17 @@
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
 #include "core/move/nodes.h"
 #include "core/move/vm.h"
+#include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "io/log.h"
 #include "move/affinity.h"
 #include "move/module.h"
 #include "pure/replica_record.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 #include "vm/vm.h"
@@ -244,11 +247,38 @@ static char *mapped_info(const Atoll__Qemu__V1__Config *config, struct atl_arena
     return atl_arena_strdup(arena, out.data);
 }
 
-static enum atl_code fill_precondition(struct compute_vm_module *qemu,
-                                       const Atoll__Qemu__V1__MigratePreconditionRequest *in,
+/* An image keeps the kind of its snapshots when its storage's setting changes, so only storage-agent knows
+ * it. */
+struct chain_probe {
+    struct precondition_op *op;
+    struct chain_probe *next;
+    const char *volid;
+    bool is_known, keeps_snapshots;
+};
+
+struct precondition_op {
+    struct compute_vm_module *qemu;
+    struct atl_request *request;
+    const Atoll__Qemu__V1__MigratePreconditionRequest *in;
+    struct chain_probe *probes;
+    size_t waiting;
+};
+
+static bool keeps_snapshots(const struct precondition_op *op, const struct check_op *check_op,
+                            const struct compute_move_volume *volume)
+{
+    for (const struct chain_probe *probe = op->probes; probe != NULL; probe = probe->next)
+        if (probe->is_known && strcmp(probe->volid, volume->volid) == 0)
+            return probe->keeps_snapshots;
+    return compute_move_keeps_snapshots(check_op->storage_configs, check_op->storage_count, volume);
+}
+
+static enum atl_code fill_precondition(const struct precondition_op *op,
                                        Atoll__Qemu__V1__MigratePreconditionReply *reply,
                                        struct atl_arena *arena, struct atl_error *err)
 {
+    struct compute_vm_module *qemu = op->qemu;
+    const Atoll__Qemu__V1__MigratePreconditionRequest *in = op->in;
     const struct atl_file *storages = atl_tree_cache_get(qemu->compute->tree_cache, "storage.cfg");
     struct compute_file file;
     enum atl_code code = in->target != NULL ? check_target(qemu, in->target, err) : ATL_OK;
@@ -274,8 +304,7 @@ static enum atl_code fill_precondition(struct compute_vm_module *qemu,
             compute_move_shared(check_op.storage_configs, check_op.storage_count, volumes[i].storage);
         volumes[i].stream =
             compute_move_stream(check_op.storage_configs, check_op.storage_count, &volumes[i]);
-        volumes[i].has_native_snapshots =
-            compute_move_keeps_snapshots(check_op.storage_configs, check_op.storage_count, &volumes[i]);
+        volumes[i].has_native_snapshots = keeps_snapshots(op, &check_op, &volumes[i]);
         if (!volumes[i].declared_shared && !volumes[i].shared)
             add_disk(reply, &volumes[i], arena);
     }
@@ -296,13 +325,14 @@ static enum atl_code fill_precondition(struct compute_vm_module *qemu,
     return ATL_OK;
 }
 
-static void answer_precondition(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void answer_precondition(const struct precondition_op *op)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Qemu__V1__MigratePreconditionRequest *in = (const void *)input;
+    struct compute_vm_module *qemu = op->qemu;
+    struct atl_request *request = op->request;
+    const Atoll__Qemu__V1__MigratePreconditionRequest *in = op->in;
     Atoll__Qemu__V1__MigratePreconditionReply reply = pb_qemu_migrate_precondition_reply();
     struct atl_error error = {0};
-    if (fill_precondition(qemu, in, &reply, atl_request_arena(request), &error) != ATL_OK)
+    if (fill_precondition(op, &reply, atl_request_arena(request), &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else if (compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
         compute_vm_affinity_reply(qemu->compute, request, in->vmid, &reply);
@@ -310,11 +340,47 @@ static void answer_precondition(struct atl_request *request, const ProtobufCMess
         atl_request_reply(request, &reply.base);
 }
 
+static void on_chain_probed(const struct atl_reply *reply, void *user)
+{
+    struct chain_probe *probe = user;
+    const Atoll__Storage__V1__VolumeInfo *info = (const void *)reply->output;
+    probe->is_known = reply->code == ATL_OK;
+    probe->keeps_snapshots = probe->is_known && compute_move_reports_snapshots(info);
+    if (--probe->op->waiting == 0)
+        answer_precondition(probe->op);
+}
+
+static void probe_chains(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct precondition_op *op = atl_arena_new(arena, struct precondition_op);
+    *op = (struct precondition_op){.qemu = user, .request = request, .in = (const void *)input};
+    struct compute_file file;
+    size_t count = 0;
+    const bool is_read = compute_vm_load_config(op->qemu, op->in->vmid, arena, &file, NULL, NULL) == ATL_OK;
+    const struct compute_move_volume *volumes = is_read ? compute_move_volumes(&file, arena, &count) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (!atl_text_ends(volumes[i].volid, ".qcow2") ||
+            compute_file_snapshot_of(&file, volumes[i].volid) == NULL)
+            continue;
+        const struct chain_probe probe = {.op = op, .next = op->probes, .volid = volumes[i].volid};
+        Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+        pb_storage_path_request_set_volid(&path, probe.volid);
+        op->probes = atl_arena_copy(arena, &probe, sizeof probe);
+        op->waiting++;
+        (void)atl_bus_call(op->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
+                           &(const struct atl_call_options){.deadline = 2 * ATL_SECOND}, on_chain_probed,
+                           op->probes);
+    }
+    if (op->waiting == 0)
+        answer_precondition(op);
+}
+
 void compute_vm_migrate_precondition(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     compute_vm_refresh_state(user, request, input,
                              ((const Atoll__Qemu__V1__MigratePreconditionRequest *)input)->vmid,
-                             answer_precondition);
+                             probe_chains);
 }
 
 /* --- receiving --- */

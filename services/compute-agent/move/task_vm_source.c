@@ -4,6 +4,7 @@
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
+#include "core/move/nodes.h"
 #include "core/vm/disks.h"
 #include "core/vm/layers.h"
 #include "move/crash.h"
@@ -71,17 +72,10 @@ static enum atl_code report_errors(struct compute_move_source *source, const str
                     source->worker.spec->vmid, errors->items[0].field, errors->items[0].text);
 }
 
-/* Layers stay on their storage. So do the snapshots of a device, also as copies. */
-static bool keeps_snapshots(const Atoll__Storage__V1__VolumeInfo *info)
-{
-    return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 ||
-                                       strcmp(info->snapshots, "chain") == 0 || info->grows_outside);
-}
-
 static void read_info(const struct compute_move_source *source, const Atoll__Storage__V1__VolumeInfo *info,
                       struct compute_move_volume *volume)
 {
-    volume->has_native_snapshots = keeps_snapshots(info);
+    volume->has_native_snapshots = compute_move_reports_snapshots(info);
     volume->stream = is_remote(source) ? NULL : info->stream;
     volume->path = info->path;
     volume->format = info->format;

@@ -18,7 +18,7 @@ import { StorageTabs } from './storage-tabs';
 /** What leads to the data. The form shows only the inputs that the chosen type has. */
 const WHERE = splitList(
     'program server portal target monhost pool username password keyring export share volume ' +
-        'vgname thinpool base lio_tpg sparse blocksize snapshot-as-volume-chain fingerprint datastore encryption-key',
+        'vgname thinpool base lio_tpg sparse blocksize fingerprint datastore encryption-key path snapshot-as-volume-chain',
 );
 const FIXED = splitList('path datastore export share volume vgname thinpool program portal target');
 const VMS_ONLY = ['glusterfs', 'iscsi', 'iscsidirect', 'zfs'];
@@ -85,13 +85,13 @@ function StorageList() {
                 'shared',
                 'disable',
             ]}
-            first={['storage', 'type', ...WHERE, 'path', 'content', 'nodes', 'shared', 'disable']}
+            first={['storage', 'type', ...WHERE, 'content', 'nodes', 'shared', 'disable']}
             link={(row) => `/storage/${encodeURIComponent(toText(row.storage))}`}
             needs={['/storage', 'Datastore.Allocate']}
             empty={t('noStorages')}
             add={{
                 initial: propose,
-                first: ['storage', 'type', ...WHERE, 'path', 'content', 'nodes', 'shared'],
+                first: ['storage', 'type', ...WHERE, 'content', 'nodes', 'shared'],
                 controls: { ...scanControls, content: (input, { type }) => contentControl(input, type) },
                 labels: { storage: labelOf('name'), path: wordFor('type', 'dir'), target: t('iscsiTarget') },
                 suggestions: (values) => ({

@@ -65,6 +65,13 @@ bool compute_move_keeps_snapshots(const struct compute_move_storage_config *stor
     return found != NULL && (found->has_devices || (found->has_chains && is_qcow2));
 }
 
+/* Layers stay on their storage. So do the snapshots of a device, also as copies. */
+bool compute_move_reports_snapshots(const Atoll__Storage__V1__VolumeInfo *info)
+{
+    return info->snapshots != NULL && (strcmp(info->snapshots, "native") == 0 ||
+                                       strcmp(info->snapshots, "chain") == 0 || info->grows_outside);
+}
+
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,
                                 const struct compute_move_volume *volume)
 {

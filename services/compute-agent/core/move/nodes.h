@@ -2,6 +2,7 @@
 #ifndef COMPUTE_CORE_MOVE_NODES_H
 #define COMPUTE_CORE_MOVE_NODES_H
 
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/move/vm.h"
 
 struct compute_move_storage_config {
@@ -26,6 +27,9 @@ bool compute_move_shared(const struct compute_move_storage_config *storages, siz
 /* True if the storage keeps the snapshots of its volumes outside them. */
 bool compute_move_keeps_snapshots(const struct compute_move_storage_config *storages, size_t count,
                                   const struct compute_move_volume *volume);
+
+/* The same, from storage-agent's report about the volume. */
+bool compute_move_reports_snapshots(const Atoll__Storage__V1__VolumeInfo *info);
 
 /* Returns the stream of a volume on a node with the same storage, or NULL. */
 const char *compute_move_stream(const struct compute_move_storage_config *storages, size_t count,
