@@ -167,7 +167,9 @@ class Lab:
         return sees_nodes(self.rest(machine), [other.name for other in self.machines()])
 
     def install(self, machine: Machine) -> None:
-        machine.run("cat >/etc/default/atoll", text_in=self.SETTINGS)
+        """With slow clocks, the boot probe would select KVM on some machines."""
+        accel = "COMPUTE_AGENT_OPTIONS=--accel tcg\n" if "clock" in self.state else ""
+        machine.run("cat >/etc/default/atoll", text_in=accel + self.SETTINGS)
         manual.follow(machine, "Install")
         machine.run(f"for i in $(seq 120); do {all_active(*UNITS)} && exit 0; sleep 1; done\n"
                     f"systemctl --no-pager status {' '.join(UNITS)}; exit 1", timeout=480)
