@@ -142,9 +142,9 @@ class San(unittest.TestCase):
     def test_a_chain_follows_its_running_vm(self) -> None:
         shell(1, "qm create 210 --memory 32 --vga none --scsi0 san:0.00390625 --start 1")
         guest_writes(1, 210, 1)
-        shell(1, "qm snapshot 210 sa; qm migrate 210 l2 --online")
+        shell(1, "qm snapshot 210 sa; qm snapshot 210 sb; qm stop 210; qm start 210; qm migrate 210 l2 --online")
         guest_writes(2, 210, 2)
-        shell(2, "qm resize 210 scsi0 8M; qm delsnapshot 210 sa")
+        shell(2, "qm resize 210 scsi0 8M; qm delsnapshot 210 sa; qm delsnapshot 210 sb")
         guest_writes(2, 210, 6)
         shell(2, "qm migrate 210 l1 --online")
         guest_writes(1, 210, 7)

@@ -282,7 +282,8 @@ static const char *set_sources(struct target *target, const struct compute_machi
         xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
     }
     for (size_t i = 0; i < machine->volume_count; i++)
-        if (!compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
+        if (machine->volumes[i].layer_count > 0 ||
+            !compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
             xml = compute_domain_set_source(xml, &machine->volumes[i], &target->worker.arena);
     return xml;
 }

@@ -293,6 +293,8 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     volume->shared = info->shared;
     volume->size_bytes = info->size_bytes;
     volume->network = info->network;
+    volume->layers = info->layers;
+    volume->layer_count = info->n_layers > 0 ? info->n_layers - 1 : 0;
     if (info->network != NULL) {
         volume->secret_usage = compute_disk_secret_usage(request->volid, &worker->arena);
         return worker->driver == &compute_libvirt_driver && info->network->key != NULL

@@ -64,6 +64,19 @@ void compute_disk_source_write(const struct compute_volume *volume, bool keeps_o
     compute_xml_end(xml);
 }
 
+void compute_disk_layers_write(const struct compute_volume *volume, struct compute_xml *xml)
+{
+    const size_t count = volume->block ? volume->layer_count : 0;
+    for (size_t i = count; i-- > 0;) {
+        compute_xml_begin(xml, "backingStore");
+        compute_xml_attr(xml, "type", "block");
+        compute_xml_empty(xml, "format", "type", "qcow2", NULL);
+        compute_xml_empty(xml, "source", "dev", volume->layers[i]->path, NULL);
+    }
+    for (size_t i = 0; i < count; i++)
+        compute_xml_end(xml);
+}
+
 char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "atoll-%.*s", (int)strcspn(volid, ":"), volid);
@@ -146,6 +159,8 @@ const char *compute_domain_set_source(const char *xml, const struct compute_volu
     const char *rest = copy_with_type(xml, disk, compute_disk_source_type(volume), &out);
     rest = copy_with_type(rest, driver, volume->format, &out);
     compute_disk_source_write(volume, volume->shared, &element);
+    if (!contains(source, alias, "<backingStore"))
+        compute_disk_layers_write(volume, &element);
     atl_buf_add(&out, rest, (size_t)(source - rest));
     return atl_arena_format(arena, "%s%s%s", out.data, element.out.data,
                             closing != NULL ? closing + strlen("</source>") : tag_end + 1);

@@ -10,6 +10,12 @@ const char *compute_disk_source_type(const struct compute_volume *volume);
 void compute_disk_source_write(const struct compute_volume *volume, bool keeps_owner,
                                struct compute_xml *xml);
 
+/*
+ * Writes the lower layers of a chain on devices. libvirt would find them, but its helper for AppArmor may not
+ * read a device, and would leave them out of the VM's profile.
+ */
+void compute_disk_layers_write(const struct compute_volume *volume, struct compute_xml *xml);
+
 /* The name under which libvirt has the key of the volume's storage. */
 char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
 

@@ -21,6 +21,8 @@ struct compute_volume {
     const char *secret_usage;                         /* names the key of `network` */
     uint64_t size_bytes;                              /* 0: unknown */
     uint64_t slice_bytes;                             /* the guest gets only so much of it; 0: all */
+    Atoll__Storage__V1__VolumeLayer *const *layers;   /* of a chain: those below `path`, the lowest first */
+    size_t layer_count;
 };
 
 struct compute_bridge {

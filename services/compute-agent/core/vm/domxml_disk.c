@@ -305,6 +305,7 @@ static void disk_source(const Atoll__Qemu__V1__Drive *drive, const struct comput
         return; /* a drive without a medium */
     compute_disk_source_write(
         volume, volume->shared && !compute_drive_is_cdrom(drive) && !compute_drive_is_content(drive), xml);
+    compute_disk_layers_write(volume, xml);
 }
 
 static const struct compute_volume *find_overlay(const struct compute_guest *guest, const char *name)

@@ -4,7 +4,7 @@
 
 #include "pure/buf.h"
 
-enum { COMPUTE_XML_DEPTH = 16 };
+enum { COMPUTE_XML_DEPTH = 48 }; /* each of up to 32 layers of a disk lies inside the one above */
 
 /*
  * A zeroed struct is an empty document. Element and attribute names must be literals: they are not checked.
