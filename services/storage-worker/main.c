@@ -63,6 +63,15 @@ static void on_driver_ended(const struct atl_process_end *end, void *user)
         atl_log(ATL_WARNING, "driver-killed", "a storage driver was killed by signal %d", end->signal);
 }
 
+static bool is_reusable_type(const char *type)
+{
+    static const char *const types[] = {"rbd", "ceph", "btrfs", "zfspool", "lvmthin"};
+    for (size_t i = 0; i < ATL_COUNT(types); i++)
+        if (strcmp(types[i], type) == 0)
+            return true;
+    return false;
+}
+
 /* Returns the storage of the waiting request if its driver can be reused, and NULL otherwise. */
 static char *peek_storage(int connection)
 {
@@ -71,7 +80,7 @@ static char *peek_storage(int connection)
     char *text = atl_arena_alloc(&arena, PEEK_BYTES);
     const ssize_t size = recv(connection, text, PEEK_BYTES, MSG_PEEK | MSG_DONTWAIT);
     if (size <= 0 || worker_request_read(text, (size_t)size, &arena, &request, NULL) != ATL_OK ||
-        (strcmp(request->type, "rbd") != 0 && strcmp(request->type, "ceph") != 0))
+        !is_reusable_type(request->type))
         return NULL;
     return atl_format("%s", request->storage);
 }

@@ -1,6 +1,7 @@
 /*
- * Passes further connections to a driver that keeps its connection to a storage. The worker and the driver
- * share a pair of sockets. The driver sends a byte when it is free, and the worker answers with a descriptor.
+ * Passes further connections to a driver that has answered a request of the same storage. The worker and the
+ * driver share a pair of sockets. The driver sends a byte when it is free, and the worker answers with a
+ * descriptor.
  */
 #ifndef WORKER_REUSE_H
 #define WORKER_REUSE_H

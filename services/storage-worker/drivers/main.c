@@ -1,4 +1,5 @@
-/* atoll-storage-driver RUN STATE: serves the request on its standard input, and for Ceph further ones. */
+/* atoll-storage-driver RUN STATE: serves the request on its standard input, and for some types further ones.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -14,6 +15,7 @@
 #include "drivers/ceph.h"
 #include "drivers/driver.h"
 #include "io/fs.h"
+#include "io/loop.h"
 #include "io/wait.h"
 #include "pure/worker_error.h"
 #include "reuse.h"
@@ -21,6 +23,7 @@
 enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30, IDLE_MS = 20000 };
 #define STATUS_LOCK_TIMEOUT (8 * ATL_SECOND)
 #define VOLUME_LOCK_TIMEOUT (30 * ATL_SECOND)
+#define DRIVER_LIFE         ATL_MINUTE /* so that an updated program takes over */
 
 static const struct {
     const char *type;
@@ -135,8 +138,18 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     return is_alone ? run_locked(call, fn, err) : fn(call, err);
 }
 
+/* Only the exit of the program closes the lock or the pipe of a request. */
+static bool can_stay(const struct worker_call *call, atl_ns started_at)
+{
+    if (getenv(WORKER_REUSE_VARIABLE) == NULL || call->in == NULL || call->lock != 0 || call->pipe != 0)
+        return false;
+    if (strcmp(call->in->type, "rbd") == 0 || strcmp(call->in->type, "ceph") == 0)
+        return worker_ceph_is_reusable();
+    return atl_clock_monotonic() - started_at < DRIVER_LIFE;
+}
+
 /* Returns true if the program has offered to serve another request. */
-static bool answer_request(const char *run_dir, const char *state_dir)
+static bool answer_request(const char *run_dir, const char *state_dir, atl_ns started_at)
 {
     struct atl_arena arena = {0};
     struct atl_error error = {0};
@@ -152,9 +165,8 @@ static bool answer_request(const char *run_dir, const char *state_dir)
         call.out->message = error.text;
     }
     /* The offer comes before the reply, because the agent may send its next request at once. */
-    const bool stays = (code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_EXISTS) && call.lock == 0 &&
-                       getenv(WORKER_REUSE_VARIABLE) != NULL && worker_ceph_is_reusable() &&
-                       worker_reuse_offer(WORKER_REUSE_FD);
+    const bool stays = (code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_EXISTS) &&
+                       can_stay(&call, started_at) && worker_reuse_offer(WORKER_REUSE_FD);
     worker_send(call.out);
     if (stays) /* after a failure, librados may still use this memory */
         atl_arena_done(&arena);
@@ -175,7 +187,8 @@ int main(int argc, char **argv)
         return 2;
     }
     (void)signal(SIGPIPE, SIG_IGN);
-    while (answer_request(argv[1], argv[2])) {
+    const atl_ns started_at = atl_clock_monotonic();
+    while (answer_request(argv[1], argv[2], started_at)) {
         (void)shutdown(STDOUT_FILENO, SHUT_RDWR); /* the peer may have closed it already */
         if (!use_connection(worker_reuse_wait(WORKER_REUSE_FD, IDLE_MS)))
             break;
