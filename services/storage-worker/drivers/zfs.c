@@ -281,6 +281,8 @@ static enum atl_code make_clone(struct worker_call *call, const struct worker_da
 enum atl_code worker_zfs_clone(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
+    if (strncmp(call->in->volume, "base-", strlen("base-")) == 0) /* a zvol has no quota to look up */
+        return make_clone(call, &(const struct worker_dataset){0}, BASE, call->in->to, err);
     const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
     return code == ATL_OK ? make_clone(call, &datasets.items[0], BASE, call->in->to, err) : code;
 }
