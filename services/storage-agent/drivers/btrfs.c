@@ -161,9 +161,10 @@ static enum atl_code btrfs_make_base(const struct storage_definition *storage,
 }
 
 static enum atl_code btrfs_link(const struct storage_definition *storage, const struct storage_volume *base,
-                                uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err)
+                                uint32_t vmid, struct storage_volume *ret_volume,
+                                struct storage_info *ret_info, struct atl_error *err)
 {
-    return driver_of(storage, base)->link(storage, base, vmid, ret_volume, err);
+    return driver_of(storage, base)->link(storage, base, vmid, ret_volume, ret_info, err);
 }
 
 static enum atl_code btrfs_find_name(const struct storage_definition *storage, struct storage_plan *plan,

@@ -20,7 +20,7 @@ static enum atl_code device_read_usage(const struct storage_definition *storage,
 
 /* --- lists --- */
 
-static void read_info(const Atoll__Storage__V1__WorkerVolume *found, struct storage_info *ret_info)
+void device_read_info(const Atoll__Storage__V1__WorkerVolume *found, struct storage_info *ret_info)
 {
     *ret_info = (struct storage_info){
         .size_bytes = found->size_bytes, .used_bytes = found->used_bytes, .ctime = found->ctime};
@@ -73,7 +73,7 @@ static enum atl_code device_list(const struct storage_definition *storage, enum 
         struct storage_info info;
         if (!read_volume(storage, call.reply->volumes[i], &volume) || (vmid != 0 && volume.vmid != vmid))
             continue;
-        read_info(call.reply->volumes[i], &info);
+        device_read_info(call.reply->volumes[i], &info);
         if (!fn(&volume, &info, user))
             break;
     }
@@ -106,7 +106,7 @@ static enum atl_code device_inspect(const struct storage_definition *storage,
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     const enum atl_code code = device_describe(storage, volume->file, &arena, &found, err);
     if (code == ATL_OK)
-        read_info(found, ret_info);
+        device_read_info(found, ret_info);
     return code;
 }
 

@@ -16,6 +16,7 @@ ATL_MUST_CHECK enum atl_code device_describe(const struct storage_definition *st
                                              const Atoll__Storage__V1__WorkerVolume **ret_volume,
                                              struct atl_error *err);
 
+void device_read_info(const Atoll__Storage__V1__WorkerVolume *found, struct storage_info *ret_info);
 /* Converts the worker's name. Returns false if it is not that of a volume. */
 bool device_read_name(const struct storage_definition *storage, const char *name,
                       struct storage_volume *ret_volume);
@@ -52,7 +53,8 @@ enum atl_code device_commit(const struct storage_definition *storage, struct sto
                             struct atl_error *err);
 void device_discard(const struct storage_definition *storage, struct storage_slot *slot);
 enum atl_code device_link(const struct storage_definition *storage, const struct storage_volume *base,
-                          uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err);
+                          uint32_t vmid, struct storage_volume *ret_volume, struct storage_info *ret_info,
+                          struct atl_error *err);
 enum atl_code device_find_name(const struct storage_definition *storage, struct storage_plan *plan,
                                struct atl_error *err);
 void device_sweep(const struct storage_definition *storage);

@@ -381,7 +381,8 @@ static enum atl_code make_clone(const struct storage_definition *storage, const 
 }
 
 enum atl_code device_link(const struct storage_definition *storage, const struct storage_volume *base,
-                          uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err)
+                          uint32_t vmid, struct storage_volume *ret_volume, struct storage_info *ret_info,
+                          struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_volume origin = *base;
@@ -394,5 +395,6 @@ enum atl_code device_link(const struct storage_definition *storage, const struct
     if (code != ATL_OK)
         return code;
     *ret_volume = plan.volume;
+    device_read_info(found, ret_info);
     return found->parent != NULL ? storage_volume_link(base, &plan.volume, ret_volume, err) : ATL_OK;
 }

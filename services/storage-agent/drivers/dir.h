@@ -165,7 +165,8 @@ struct storage_location dir_locate(const struct storage_definition *storage,
 enum atl_code dir_make_base(const struct storage_definition *storage, const struct storage_volume *volume,
                             const struct storage_volume *base, struct atl_error *err);
 enum atl_code dir_link(const struct storage_definition *storage, const struct storage_volume *base,
-                       uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err);
+                       uint32_t vmid, struct storage_volume *ret_volume, struct storage_info *ret_info,
+                       struct atl_error *err);
 enum atl_code dir_find_name(const struct storage_definition *storage, struct storage_plan *plan,
                             struct atl_error *err);
 enum atl_code dir_rename(const struct storage_definition *storage, const struct storage_volume *from,

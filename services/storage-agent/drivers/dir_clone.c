@@ -86,7 +86,8 @@ enum atl_code dir_find_name(const struct storage_definition *storage, struct sto
 
 /* The image names its base by a relative path, so that the storage can be mounted anywhere. */
 enum atl_code dir_link(const struct storage_definition *storage, const struct storage_volume *base,
-                       uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err)
+                       uint32_t vmid, struct storage_volume *ret_volume, struct storage_info *ret_info,
+                       struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_slot slot = {.fd = -1};
@@ -114,8 +115,9 @@ enum atl_code dir_link(const struct storage_definition *storage, const struct st
         code = storage_run(&run, err);
     if (code == ATL_OK)
         code = dir_commit(storage, &slot, err);
-    if (code != ATL_OK)
-        dir_discard(storage, &slot);
+    if (code == ATL_OK) /* the storage's own driver knows about chains */
+        return storage_driver_find(storage->type_name)->inspect(storage, ret_volume, ret_info, err);
+    dir_discard(storage, &slot);
     return code;
 }
 

@@ -233,9 +233,11 @@ struct storage_driver {
      */
     enum atl_code (*make_base)(const struct storage_definition *storage, const struct storage_volume *volume,
                                const struct storage_volume *base, struct atl_error *err);
-    /* Creates a linked clone for the guest. Errors: ATL_E_LIMIT no space. */
+    /* Creates a linked clone for the guest, and describes it as inspect() does. Errors: ATL_E_LIMIT no space.
+     */
     enum atl_code (*link)(const struct storage_definition *storage, const struct storage_volume *base,
-                          uint32_t vmid, struct storage_volume *ret_volume, struct atl_error *err);
+                          uint32_t vmid, struct storage_volume *ret_volume, struct storage_info *ret_info,
+                          struct atl_error *err);
     /* Gives the plan the guest's next free name, without reserving it. */
     enum atl_code (*find_name)(const struct storage_definition *storage, struct storage_plan *plan,
                                struct atl_error *err);

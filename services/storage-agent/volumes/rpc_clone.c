@@ -11,6 +11,7 @@
 #include "pure/volid.h"
 #include "transfer/copy_job.h"
 #include "transfer/run.h"
+#include "volumes/rpc_volume.h"
 #include "volumes/snapshot_view.h"
 
 /* --- Copy --- */
@@ -337,16 +338,17 @@ static void link_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__LinkRequest *params = (const void *)job->input;
     struct storage_volume clone = {0};
+    struct storage_info info = {0};
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code != ATL_OK)
         return;
     if (job->driver->locate(job->storage, &job->volume, &job->arena).linkable)
-        job->code = job->driver->link(job->storage, &job->volume, params->vmid, &clone, &job->err);
+        job->code = job->driver->link(job->storage, &job->volume, params->vmid, &clone, &info, &job->err);
     else
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' cannot have linked clones", params->volid);
     if (job->code == ATL_OK)
-        storage_job_describe(job, &clone, false);
+        job->output = &storage_volume_info_new(&job->arena, job->storage, &clone, &info, false)->base;
 }
 
 void storage_rpc_link(struct atl_request *request, const ProtobufCMessage *input, void *user)

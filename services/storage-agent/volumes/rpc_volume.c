@@ -1,4 +1,6 @@
 /* The Volumes service, used by compute-agent; see volume.proto. */
+#include "volumes/rpc_volume.h"
+
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
@@ -14,10 +16,10 @@
 
 /* --- Path, Prepare and Release --- */
 
-static Atoll__Storage__V1__VolumeInfo *info_of(struct atl_arena *arena,
-                                               const struct storage_definition *storage,
-                                               const struct storage_volume *volume,
-                                               const struct storage_info *info, bool container)
+Atoll__Storage__V1__VolumeInfo *storage_volume_info_new(struct atl_arena *arena,
+                                                        const struct storage_definition *storage,
+                                                        const struct storage_volume *volume,
+                                                        const struct storage_info *info, bool container)
 {
     Atoll__Storage__V1__VolumeInfo *out = pb_storage_volume_info_new(arena);
     out->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
@@ -53,7 +55,7 @@ void storage_job_describe(struct storage_job *job, const struct storage_volume *
     struct storage_info info;
     job->code = job->driver->inspect(job->storage, volume, &info, &job->err);
     if (job->code == ATL_OK)
-        job->output = &info_of(&job->arena, job->storage, volume, &info, container)->base;
+        job->output = &storage_volume_info_new(&job->arena, job->storage, volume, &info, container)->base;
 }
 
 struct path_op {
@@ -268,7 +270,8 @@ static bool add_volume(const struct storage_volume *volume, const struct storage
 {
     struct guest_list *list = user;
     list->volumes = atl_arena_grow(list->arena, list->volumes, list->count, &list->capacity, sizeof(void *));
-    Atoll__Storage__V1__VolumeInfo *out = info_of(list->arena, list->storage, volume, info, list->container);
+    Atoll__Storage__V1__VolumeInfo *out =
+        storage_volume_info_new(list->arena, list->storage, volume, info, list->container);
     pb_storage_volume_info_set_place(out, storage_alias_place(list->job, list->storage, volume));
     list->volumes[list->count++] = out;
     return true;
