@@ -346,6 +346,29 @@ static enum atl_code make_whole(const struct storage_definition *storage, struct
     return code;
 }
 
+/* These types refuse every name that their list would show. A plugin is not trusted with that. */
+static bool refuses_used_names(const struct storage_definition *storage)
+{
+    const char *type = storage->type_name;
+    return strcmp(type, "rbd") == 0 || strcmp(type, "zfspool") == 0 || strcmp(type, "lvmthin") == 0;
+}
+
+static enum atl_code alloc_empty(const struct storage_definition *storage, struct storage_plan *plan,
+                                 struct atl_error *err)
+{
+    if (plan->next_free || !refuses_used_names(storage))
+        return make_whole(storage, plan, make_empty, NULL, err);
+    int claim = -1;
+    struct atl_error cause = {0};
+    const enum atl_code code = claim_and_make(storage, plan, make_empty, NULL, &claim, err);
+    if (code == ATL_OK)
+        drop_claim(&plan->volume, &claim);
+    /* The list tells whether the name belongs to this storage. */
+    if (code == ATL_E_EXISTS && read_names(storage, plan, &(struct storage_disks){0}, &cause) == code)
+        return atl_fail(err, code, NULL, "%s", cause.text);
+    return code;
+}
+
 enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
                            const struct storage_fs_options *fs, struct storage_volume *ret_volume,
                            struct atl_error *err)
@@ -355,7 +378,7 @@ enum atl_code device_alloc(const struct storage_definition *storage, const struc
     enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
     if (code == ATL_OK && usage.is_zeroed && (fs == NULL || fs->filesystem == NULL)) {
         struct storage_plan named = *plan;
-        code = make_whole(storage, &named, make_empty, NULL, err);
+        code = alloc_empty(storage, &named, err);
         *ret_volume = named.volume;
         return code;
     }
