@@ -170,7 +170,17 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
     struct compute_vm_task *worker = op->worker;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     bool is_data = disk->role == COMPUTE_DISK_DATA;
-    if (is_data && !op->request->full) {
+    const bool may_link = is_data && !op->request->full;
+    /* Link checks the volume itself, and each question to a storage may start a program. */
+    if (may_link && worker->guest.storage_node == NULL && compute_volume_is_base(disk->volid) &&
+        !atl_task_stopped(worker->task)) {
+        struct atl_error cause = {0};
+        const enum atl_code code =
+            compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, &cause);
+        if (code != ATL_E_INVALID)
+            return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
+    }
+    if (may_link) {
         enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
         if (code != ATL_OK)
             return code;
