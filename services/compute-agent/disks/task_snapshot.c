@@ -113,6 +113,8 @@ static enum atl_code check_disk(struct compute_op *op, const struct compute_op_v
         enum atl_code code = inspect(worker, disk->volid, &info, err);
         if (code != ATL_OK)
             return code;
+        if (info->snapshots == NULL || strcmp(info->snapshots, "native") != 0)
+            op->has_non_native = true;
         bool is_transient = disk->drive != NULL && disk->drive->snapshot;
         if (compute_disk_can_snapshot(disk, info->snapshots) && !is_transient)
             return ATL_OK;
@@ -153,6 +155,11 @@ static enum atl_code change_disk(struct compute_op *op, enum compute_volume_step
     enum atl_code code = ATL_OK;
     if (step == COMPUTE_VOLUME_DELETE_SNAPSHOT)
         return delete_on_disk(worker, disk->volid, err);
+    /* A native snapshot needs neither a draft nor QEMU, so a frozen guest waits for no other request. */
+    if (!op->has_non_native)
+        return step == COMPUTE_VOLUME_DRAFT
+                   ? ATL_OK
+                   : compute_guest_snapshot_volume(&worker->guest, step, disk->volid, op->snapname, err);
     if (step == COMPUTE_VOLUME_SNAPSHOT && !has_saved_memory(worker))
         code = find_open_image(worker, disk->volid, &node, err);
     if (code == ATL_OK && node != NULL)

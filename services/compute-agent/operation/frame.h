@@ -61,6 +61,7 @@ struct compute_op {
     char *storage, *format;
     uint64_t limit_kib_s;
 
+    bool has_non_native;      /* the check of a VM has found a volume without "native" snapshots */
     bool has_failed;          /* the work did not end well */
     struct atl_error failure; /* settle sets it to unlock the guest and still fail the task */
 };
