@@ -166,7 +166,8 @@ class San(unittest.TestCase):
                  "vgcreate --devices $guest san $guest; udevadm settle; cp $guest /dev/zvol/tank/one/vm-230-disk-0\n"
                  "losetup -d $guest; udevadm settle; rm -f /run/lvm/hints")
         self.assertEqual(shell(1, "vgs --noheadings -o vg_name").split(), ["san", "san"])
-        shell(1, "pvesm alloc san 230 vm-230-disk-1 4M --format raw; pvesm free san:vm-230-disk-1; pvesm free one:vm-230-disk-0")
+        shell(1, "pvesm alloc san 230 vm-230-disk-1 4M --format raw; pvesm free san:vm-230-disk-1")
+        shell(1, "pvesm free one:vm-230-disk-0")
 
 
 if __name__ == "__main__":

@@ -9,8 +9,10 @@
 #include "backup/listing.h"
 #include "content/alias.h"
 #include "content/volume_tasks.h"
+#include "core/chain.h"
 #include "core/lun.h"
 #include "storage.h"
+#include "worker/worker.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
 
@@ -581,7 +583,12 @@ static void start_removal(struct storage_job *job)
         return;
     }
     Atoll__Storage__V1__RemoveJob spec = pb_storage_remove_job();
+    struct storage_usage usage = {0};
     spec.storage_cfg = job->config.text;
+    pb_storage_remove_job_set_is_active(&spec, storage_manages(job->storage, &job->volume) &&
+                                                   !storage_type_has_chains(job->storage->type_name) &&
+                                                   storage_health_peek(job->storage, &usage) &&
+                                                   !usage.needs_lock && !usage.wipes);
     spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
     const char *id =
         atl_arena_format(&job->arena, "%s@%s",

@@ -14,6 +14,7 @@
 #include "download/download.h"
 #include "storage.h"
 #include "transfer/source.h"
+#include "worker/worker.h"
 
 enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,
                                   struct atl_arena *arena, struct storage_target *ret_target,
@@ -48,6 +49,8 @@ static enum atl_code remove_volume(struct atl_task *task, const uint8_t *spec, s
     enum atl_code code = storage_volume_parse(job->volid, "volume", &volume, err);
     if (code == ATL_OK)
         code = storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err);
+    if (code == ATL_OK && job->is_active)
+        storage_health_assume(target.storage);
     if (code == ATL_OK)
         code = target.driver->remove(target.storage, &volume, &was_there, err);
     if (code == ATL_OK)

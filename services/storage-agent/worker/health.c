@@ -193,6 +193,17 @@ bool storage_health_peek(const struct storage_definition *storage, struct storag
     return is_good;
 }
 
+void storage_health_assume(const struct storage_definition *storage)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *line = storage_worker_encode(storage_worker_request(storage, "status", &arena), &arena);
+    (void)pthread_mutex_lock(&lock);
+    struct health *health = find_health(storage->id);
+    health->settings = atl_fnv64_text(ATL_FNV64_INIT, line);
+    health->answered_at = atl_clock_monotonic();
+    (void)pthread_mutex_unlock(&lock);
+}
+
 void storage_health_forget(const char *id)
 {
     (void)pthread_mutex_lock(&lock);

@@ -62,6 +62,8 @@ ATL_MUST_CHECK enum atl_code storage_health_read(const struct storage_definition
 bool storage_health_peek(const struct storage_definition *storage, struct storage_usage *ret_usage);
 /* The next read waits for a new answer. */
 void storage_health_forget(const char *id);
+/* For a task that needs nothing from the status: counts the storage as active, without a probe. */
+void storage_health_assume(const struct storage_definition *storage);
 
 /* --- holders.c: a volume stays active while it has a holder --- */
 
