@@ -163,16 +163,14 @@ static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
     return volumes;
 }
 
-static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *disk,
-                               Atoll__Storage__V1__CopyVolumeRequest *request, const char **ret_volid,
+/* Leaves *ret_volid NULL if the disk must be copied. */
+static enum atl_code link_disk(struct clone_op *op, const struct compute_disk *disk, const char **ret_volid,
                                struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    bool is_data = disk->role == COMPUTE_DISK_DATA;
-    const bool may_link = is_data && !op->request->full;
     /* Link checks the volume itself, and each question to a storage may start a program. */
-    if (may_link && worker->guest.storage_node == NULL && compute_volume_is_base(disk->volid) &&
+    if (worker->guest.storage_node == NULL && compute_volume_is_base(disk->volid) &&
         !atl_task_stopped(worker->task)) {
         struct atl_error cause = {0};
         const enum atl_code code =
@@ -180,18 +178,29 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
         if (code != ATL_E_INVALID)
             return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
     }
-    if (may_link) {
-        enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
-        if (code != ATL_OK)
-            return code;
-        /* A job may replace or delete its replica at any time, so no clone may depend on one. */
-        if (info->linkable && (info->shared || worker->guest.storage_node == NULL))
-            return compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, err);
-        /* Clients that set the option `template` expect full=0 to work, and accept no warnings. */
-        if (op->request->has_full && !info->linkable)
-            atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
-                         disk->volid);
-    }
+    const enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
+    if (code != ATL_OK)
+        return code;
+    /* A job may replace or delete its replica at any time, so no clone may depend on one. */
+    if (info->linkable && (info->shared || worker->guest.storage_node == NULL))
+        return compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, err);
+    /* Clients that set the option `template` expect full=0 to work, and accept no warnings. */
+    if (op->request->has_full && !info->linkable)
+        atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
+                     disk->volid);
+    return ATL_OK;
+}
+
+static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *disk,
+                               Atoll__Storage__V1__CopyVolumeRequest *request, const char **ret_volid,
+                               struct atl_error *err)
+{
+    struct compute_vm_task *worker = op->worker;
+    const bool is_data = disk->role == COMPUTE_DISK_DATA;
+    *ret_volid = NULL;
+    const enum atl_code code = is_data && !op->request->full ? link_disk(op, disk, ret_volid, err) : ATL_OK;
+    if (code != ATL_OK || *ret_volid != NULL)
+        return code;
     request->format = is_data ? op->request->format : NULL;
     pb_storage_copy_volume_request_set_purpose(request, "images");
     return op->live && is_data ? compute_vm_start_mirror(worker, disk, request, ret_volid, err)
