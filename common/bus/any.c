@@ -56,6 +56,8 @@ struct atl_bus_peer *atl_bus_any(struct atl_call *call, const char *service)
             continue;
         best = peer;
         best_score = score_peer(peer, now);
+        if (peer->node == NULL && !failed_lately(peer, now))
+            break; /* no other node can score higher */
     }
     if (best == NULL)
         return NULL;
