@@ -113,18 +113,28 @@ static void on_timer(void *user)
     schedule_check(lane, POLL_INTERVAL);
 }
 
+/*
+ * Each call can wake ZeroMQ's I/O thread, which then often takes the gateway's core. So light calls that
+ * arrive while others run wait until the loop has read all requests, and go onto the bus together.
+ */
+static bool joins_batch(const struct gateway_lane *lane)
+{
+    return lane->pace.running > 0 && !gateway_pace_is_heavy(&lane->pace);
+}
+
 void gateway_lane_enter(struct gateway_call *call, void (*start)(struct gateway_call *call))
 {
     struct gateway_lane *lane = lane_of(call);
     atl_ns now = atl_loop_now(call->gateway->options.loop);
     call->turn = (struct gateway_turn){.lane = lane, .start = start, .since = now};
-    if (TAILQ_EMPTY(&lane->waiting) && may_start(call) && gateway_pace_has_capacity(&lane->pace, now)) {
+    if (TAILQ_EMPTY(&lane->waiting) && !joins_batch(lane) && may_start(call) &&
+        gateway_pace_has_capacity(&lane->pace, now)) {
         start_call(call, now);
         return;
     }
     TAILQ_INSERT_TAIL(&lane->waiting, call, turn.link);
     if (lane->timer == NULL)
-        schedule_check(lane, POLL_INTERVAL);
+        schedule_check(lane, 0);
 }
 
 void gateway_lane_answered(struct gateway_call *call, size_t answer_bytes)
@@ -143,5 +153,7 @@ void gateway_lane_leave(struct gateway_call *call)
         gateway_pace_end(&lane->pace, call->turn.generation, atl_loop_now(call->gateway->options.loop));
     else
         TAILQ_REMOVE(&lane->waiting, call, turn.link);
-    schedule_check(lane, 0);
+    /* This postpones a check that is due, so a client that only cancels waiting calls must not cause it. */
+    if (call->turn.running || TAILQ_EMPTY(&lane->waiting))
+        schedule_check(lane, 0);
 }
