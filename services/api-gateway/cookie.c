@@ -13,8 +13,10 @@ bool gateway_issues_ticket(const struct gateway_call *call)
 
 static bool wants_cookie(const struct gateway_call *call)
 {
+    if (!gateway_issues_ticket(call))
+        return false;
     const char *value = gateway_head_find(&call->request->head, "atoll-session");
-    return gateway_issues_ticket(call) && value != NULL && strcmp(value, "cookie") == 0;
+    return value != NULL && strcmp(value, "cookie") == 0;
 }
 
 bool gateway_cookie_is_renewal(const struct gateway_call *call)

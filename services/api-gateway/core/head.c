@@ -52,7 +52,7 @@ const struct gateway_fault *gateway_head_length(struct gateway_head *head, const
 const char *gateway_head_find(const struct gateway_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++) {
-        if (strcmp(head->headers[i].name, name) == 0)
+        if (head->headers[i].name[0] == name[0] && strcmp(head->headers[i].name, name) == 0)
             return head->headers[i].value;
     }
     return NULL;

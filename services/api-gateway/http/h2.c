@@ -1,11 +1,11 @@
 /* HTTP/2 on a connection, using nghttp2. Each stream is a request. */
 #include <nghttp2/nghttp2.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/h1.h"
 #include "http/internal.h"
+#include "pure/number.h"
 
 enum {
     STREAMS_MAX = 128,
@@ -235,13 +235,13 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
 {
     struct gateway_conn *conn = request->conn;
     nghttp2_nv headers[16];
-    char status[16];
-    char length[24];
+    char status[ATL_NUMBER_MAX];
+    char length[ATL_NUMBER_MAX];
     size_t count = 0;
     /* To a CONNECT, any success would mean that the WebSocket is open. */
     bool misleads = request->head.connect && answer->status < 300 && request->reader == NULL;
-    (void)snprintf(status, sizeof status, "%03d", misleads ? 400 : answer->status);
-    (void)snprintf(length, sizeof length, "%zu", request->answer_size);
+    (void)atl_uint_to_text(misleads ? 400 : (uint64_t)answer->status, status);
+    (void)atl_uint_to_text(request->answer_size, length);
     headers[count++] = build_header(":status", status);
     headers[count++] =
         build_header("cache-control", answer->cache_control != NULL ? answer->cache_control : "max-age=0");
@@ -253,6 +253,8 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
         headers[count++] = build_header("content-length", length);
     if (answer->type != NULL)
         headers[count++] = build_header("content-type", answer->type);
+    for (size_t i = 0; i < count; i++) /* these names are constants in lower case */
+        headers[i].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
     for (size_t i = 0; i < answer->extra_count && count < ATL_COUNT(headers); i++)
         headers[count++] = build_header(answer->extra[i].name, answer->extra[i].value);
     nghttp2_data_provider provider = {.read_callback = read_body};
