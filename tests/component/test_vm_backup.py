@@ -264,9 +264,9 @@ class VmBackup(VmCase):
         self.assertEqual(user.get(path, volume=str(self.archive_path(122))), masked)
 
     def test_the_parser_of_an_image_has_no_privileges(self) -> None:
-        self.env.rest.wait(self.env.rest.post(self.env.path("qemu"), vmid=170, scsi0="local:0.1,format=qcow2"))
-        self.write(170, "scsi0", "-P 1 0 64M")
-        upid = self.env.rest.post(self.env.path("vzdump"), vmid=170, storage="files", bwlimit=8192)
+        self.env.rest.wait(self.env.rest.post(self.env.path("qemu"), vmid=179, scsi0="local:0.1,format=qcow2"))
+        self.write(179, "scsi0", "-P 1 0 64M")
+        upid = self.env.rest.post(self.env.path("vzdump"), vmid=179, storage="files", bwlimit=8192)
         pid = wait_for("qemu-nbd", 60, lambda: self.env.run("pgrep", "-x", "qemu-nbd", check=False).stdout.strip(), 0.05)
         status = self.env.run("cat", f"/proc/{pid}/status").stdout
         self.assertRegex(status, r"(?s)Uid:\t[1-9].*CapPrm:\t0+\n")
