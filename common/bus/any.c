@@ -19,18 +19,20 @@ static bool failed_lately(const struct atl_bus_peer *peer, atl_ns now)
            now - peer->failed_at < REMEMBER_FAILED;
 }
 
+#define SCORE_STEP  (INT64_MAX / 8) /* more than any monotonic time */
+#define LOCAL_SCORE (3 * SCORE_STEP)
+
 /*
  * Higher is better. The order: this node, connected peers (latest reply first), other peers, and last the
  * peers that failed recently.
  */
 static int64_t score_peer(const struct atl_bus_peer *peer, atl_ns now)
 {
-    const int64_t step = INT64_MAX / 8; /* more than any monotonic time */
     if (failed_lately(peer, now))
         return 0;
     if (peer->node == NULL)
-        return 3 * step;
-    return peer->connected ? 2 * step + peer->answered_at : step;
+        return LOCAL_SCORE;
+    return peer->connected ? 2 * SCORE_STEP + peer->answered_at : SCORE_STEP;
 }
 
 struct atl_bus_peer *atl_bus_any(struct atl_call *call, const char *service)
@@ -43,7 +45,8 @@ struct atl_bus_peer *atl_bus_any(struct atl_call *call, const char *service)
     size_t first = bus->cluster != NULL && bus->cluster->associate ? 1 : 0;
     if (call->tried_count == ATL_BUS_MEMBERS_TRIED)
         return NULL;
-    for (size_t i = first; i <= members; i++) { /* the first is this node */
+    /* The first is this node. No other one can beat it while it is healthy. */
+    for (size_t i = first; i <= members && best_score < LOCAL_SCORE; i++) {
         const struct atl_directory_node *record =
             i > 0 ? atl_directory_at(bus->cluster->directory, i - 1) : NULL;
         if (record != NULL && atl_directory_key(bus->cluster->directory, service, record->node) == NULL)
@@ -56,8 +59,6 @@ struct atl_bus_peer *atl_bus_any(struct atl_call *call, const char *service)
             continue;
         best = peer;
         best_score = score_peer(peer, now);
-        if (peer->node == NULL && !failed_lately(peer, now))
-            break; /* no other node can score higher */
     }
     if (best == NULL)
         return NULL;
