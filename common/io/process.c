@@ -557,9 +557,15 @@ enum atl_code atl_process_run(const struct atl_process_options *options, struct 
     return code != ATL_OK ? code : op.code;
 }
 
-const char *atl_process_sibling(const char *name, struct atl_arena *arena)
+char *atl_process_sibling_dup(const char *name)
 {
     char self[PATH_MAX] = "";
     const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    return atl_arena_format(arena, "%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
+    return atl_format("%.*s%s", slash != NULL ? (int)(slash + 1 - self) : 0, self, name);
+}
+
+const char *atl_process_sibling(const char *name, struct atl_arena *arena)
+{
+    ATL_FREE_AT_EXIT char *path = atl_process_sibling_dup(name);
+    return atl_arena_strdup(arena, path);
 }

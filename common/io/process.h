@@ -102,5 +102,6 @@ uint64_t atl_process_started(pid_t pid);
 /* Returns the path of a program in the folder of this one. */
 struct atl_arena;
 const char *atl_process_sibling(const char *name, struct atl_arena *arena);
+char *atl_process_sibling_dup(const char *name); /* the caller frees it */
 
 #endif

@@ -89,13 +89,8 @@ enum atl_code cli_follow_upgrade(const struct cli_transport *transport, struct a
 /* atoll-host lies beside this program in a build, and in libexec in an installation. */
 static const char *find_host_program(struct atl_arena *arena)
 {
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    int length = slash != NULL ? (int)(slash - self) : 0;
-    const char *beside = atl_arena_format(arena, "%.*s/atoll-host", length, self);
-    return access(beside, X_OK) == 0
-               ? beside
-               : atl_arena_format(arena, "%.*s/../libexec/atoll/atoll-host", length, self);
+    const char *beside = atl_process_sibling("atoll-host", arena);
+    return access(beside, X_OK) == 0 ? beside : atl_process_sibling("../libexec/atoll/atoll-host", arena);
 }
 
 static const char *find_node_name(const char *state_dir, struct atl_arena *arena)

@@ -13,6 +13,7 @@
 #include "identity/audit.h"
 #include "identity/identity.h"
 #include "import/import.h"
+#include "io/process.h"
 #include "metrics/metrics.h"
 #include "mount/mount.h"
 #include "tree/drivers/backend_options.h"
@@ -47,18 +48,6 @@ static void load_authorizer(struct config_service *config)
     for (size_t i = 0; i < tree->count; i++)
         update_authorizer(tree->files[i]->path, tree->files[i], config);
     advance_authorizer(config);
-}
-
-char *config_helper_path(const char *name)
-{
-    char self[PATH_MAX];
-    ssize_t length = readlink("/proc/self/exe", self, sizeof self - 1);
-    if (length <= 0)
-        return atl_strdup(name);
-    self[length] = '\0';
-    char *slash = strrchr(self, '/');
-    *slash = '\0';
-    return atl_format("%s/%s", self, name);
 }
 
 static enum atl_code open_store(struct config_service *config, struct config_backend_choice backend,
@@ -102,7 +91,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     atl_authorizer_on_frozen(config->authorizer, is_frozen, config);
     config_store_on_commit(config->store, update_authorizer, advance_authorizer, config);
     char *helper ATL_FREE_AT_EXIT = options->pam_helper != NULL ? atl_strdup(options->pam_helper)
-                                                                : config_helper_path("atoll-pam-helper");
+                                                                : atl_process_sibling_dup("atoll-pam-helper");
     code = config_identity_open(config, helper, &config->identity, err);
     if (code != ATL_OK)
         return code;

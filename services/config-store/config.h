@@ -55,9 +55,6 @@ ATL_MUST_CHECK enum atl_code config_service_start(struct config_service *config,
 /* Also accepts a service whose start failed. */
 void config_service_free(struct config_service **config);
 
-/* Returns the path of a program in the folder of this program. Free it with free(). */
-char *config_helper_path(const char *name);
-
 /* Answers with a formatted error. */
 ATL_PRINTF(4, 5)
 void config_refuse(struct atl_request *request, enum atl_code code, const char *field, const char *format,

@@ -170,16 +170,6 @@ static void on_connection(void *user, unsigned int events)
     place->timer = atl_loop_timer(worker->program->loop, REQUEST_TIMEOUT, 0, on_request_late, place);
 }
 
-static char *find_driver(void)
-{
-    char own[PATH_MAX] = "";
-    char *slash = readlink("/proc/self/exe", own, sizeof own - 1) > 0 ? strrchr(own, '/') : NULL;
-    if (slash == NULL)
-        return NULL;
-    *slash = '\0';
-    return atl_format("%s/atoll-storage-driver", own);
-}
-
 static enum atl_code start(struct atl_program *program, void **ret_self, struct atl_error *err)
 {
     struct worker *worker = atl_new0(struct worker);
@@ -190,9 +180,7 @@ static enum atl_code start(struct atl_program *program, void **ret_self, struct 
     for (size_t i = 0; i < DRIVERS_MAX; i++)
         worker->places[i] = (struct place){.worker = worker, .connection = -1, .control = -1};
     worker->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    worker->driver = find_driver();
-    if (worker->driver == NULL)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot find the folder of the program: %s", strerror(errno));
+    worker->driver = atl_process_sibling_dup("atoll-storage-driver");
     if (!atl_copy(address.sun_path, sizeof address.sun_path, path))
         return atl_fail(err, ATL_E_INVALID, NULL, "the path '%s' is too long for a socket", path);
     (void)unlink(path); /* left by an earlier run */

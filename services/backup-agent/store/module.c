@@ -11,6 +11,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "io/process.h"
 #include "pure/codec.h"
 #include "store/stores.h"
 
@@ -139,21 +140,12 @@ static void load_file(struct backup_stores *stores)
     atl_log(ATL_ERROR, "stores-unreadable", "%s", stores->file_error.text);
 }
 
-static char *find_program(void)
-{
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    if (slash == NULL)
-        return atl_strdup("/usr/libexec/atoll/atoll-backup-store");
-    return atl_format("%.*s/atoll-backup-store", (int)(slash - self), self);
-}
-
 static enum atl_code store_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
 {
     (void)err;
     struct backup_stores *stores = atl_new0(struct backup_stores);
     stores->agent = agent;
-    stores->program = find_program();
+    stores->program = atl_process_sibling_dup("atoll-backup-store");
     load_file(stores);
     backup_listener_follow(stores);
     backup_serve_stores(stores);

@@ -226,13 +226,10 @@ static void serve(struct host_module *module, const struct atl_service *service)
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    if (slash == NULL)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot find the folder of this program");
+    (void)err;
     struct host_module *module = atl_new0(struct host_module);
     module->compute = compute;
-    module->program = atl_arena_format(&module->arena, "%.*s/atoll-host", (int)(slash - self), self);
+    module->program = atl_process_sibling("atoll-host", &module->arena);
     for (size_t i = 0; i < ATL_COUNT(chores); i++) /* a node that has just started needs time to settle */
         module->last_runs[i] =
             *chores[i].rpc == &atl_rpc_node_v1_HostChores_UpdateWarnings ? atl_clock_wall_seconds() : 0;

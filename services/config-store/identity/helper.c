@@ -50,7 +50,7 @@ static struct atl_process_options options_for(const Atoll__Access__V1__HelperReq
                                               struct atl_arena *arena)
 {
     static const char *const env[] = {"LDAPNOINIT=1", NULL}; /* the node's ldap.conf does not apply */
-    char *program ATL_FREE_AT_EXIT = config_helper_path("atoll-auth-helper");
+    char *program ATL_FREE_AT_EXIT = atl_process_sibling_dup("atoll-auth-helper");
     const char **argv = atl_arena_array(arena, const char *, 2);
     uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&input->base));
     argv[0] = atl_arena_strdup(arena, program);

@@ -15,6 +15,7 @@
 #include "import/files.h"
 #include "import/import.h"
 #include "io/fs.h"
+#include "io/process.h"
 #include "io/random.h"
 #include "pure/base64.h"
 #include "pure/codec.h"
@@ -204,7 +205,7 @@ struct config_imports *config_imports_new(struct config_service *config)
     struct config_imports *imports = atl_new0(struct config_imports);
     imports->config = config;
     imports->folder = atl_format("%s/import", config->program->state_dir);
-    imports->program = config_helper_path("atoll-import-pve");
+    imports->program = atl_process_sibling_dup("atoll-import-pve");
     imports->sweep_timer = atl_loop_timer(config->loop, SWEEP_PERIOD, SWEEP_PERIOD, on_sweep, imports);
     (void)mkdir(imports->folder, 0700); /* if this fails, the first write reports it */
     atl_bus_serve(config->bus, &atl_svc_import_v1_Pve, import_handlers, ATL_COUNT(import_handlers), imports);

@@ -1,5 +1,6 @@
 /* Opens the parts of metrics, and drives them with one timer. */
 #include "metrics/metrics.h"
+#include "io/process.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,7 @@ struct config_metrics *config_metrics_new(struct config_service *config, int64_t
     metrics->config = config;
     metrics->step_s = step_s;
     metrics->folder = atl_format("%s/history", config->program->state_dir);
-    metrics->rrd_program = config_helper_path("atoll-rrd");
+    metrics->rrd_program = atl_process_sibling_dup("atoll-rrd");
     metrics->recorder = config_recorder_new(metrics);
     metrics->readers = config_readers_new(metrics);
     metrics->senders = config_senders_new(config);

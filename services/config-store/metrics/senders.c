@@ -9,6 +9,7 @@
 #include "core/metrics/formats.h"
 #include "core/metrics/servers.h"
 #include "io/log.h"
+#include "io/process.h"
 #include "metrics/metrics.h"
 #include "view/view.h"
 
@@ -149,7 +150,7 @@ struct config_senders *config_senders_new(struct config_service *config)
 {
     struct config_senders *senders = atl_new0(struct config_senders);
     senders->config = config;
-    senders->program = config_helper_path("atoll-send-metrics");
+    senders->program = atl_process_sibling_dup("atoll-send-metrics");
     return senders;
 }
 

@@ -1,4 +1,4 @@
-/* What the methods of the Volumes service share. */
+/* Shared functions of the Volumes service. */
 #ifndef STORAGE_RPC_VOLUME_H
 #define STORAGE_RPC_VOLUME_H
 

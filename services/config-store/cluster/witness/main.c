@@ -7,6 +7,7 @@
 
 #include "cluster/crash.h"
 #include "cluster/witness/witness.h"
+#include "io/process.h"
 
 static const char usage[] =
     "usage: atoll-witness [--state-dir DIR] [--launcher PATH] serve\n"
@@ -18,17 +19,6 @@ static const char usage[] =
     "  --state-dir DIR    state folder (default: /var/lib/atoll-witness)\n"
     "  --launcher PATH    starts corosync-qnetd (default: atoll-qdevice next to this program)\n";
 
-static char *find_sibling_program(const char *name)
-{
-    char self[PATH_MAX];
-    ssize_t length = readlink("/proc/self/exe", self, sizeof self - 1);
-    if (length <= 0)
-        return atl_strdup(name);
-    self[length] = '\0';
-    *strrchr(self, '/') = '\0';
-    return atl_format("%s/%s", self, name);
-}
-
 static int print_usage_error(void)
 {
     (void)fputs(usage, stderr);
@@ -37,7 +27,7 @@ static int print_usage_error(void)
 
 int main(int argc, char **argv)
 {
-    char *launcher ATL_FREE_AT_EXIT = find_sibling_program("atoll-qdevice");
+    char *launcher ATL_FREE_AT_EXIT = atl_process_sibling_dup("atoll-qdevice");
     struct config_witness_options options = {
         .state_dir = "/var/lib/atoll-witness", .launcher = launcher, .crash_file = config_crash_file()};
     struct atl_error error = {0};
