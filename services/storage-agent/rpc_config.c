@@ -209,6 +209,16 @@ static bool is_plugin_with_password(struct storage_job *job, const struct storag
            atl_tree_cache_get(job->agent->tree_cache, credential_path_of(job, storage)) != NULL;
 }
 
+/* The name may be a typing error, or that of a node that joins later. */
+static void warn_of_unknown_nodes(struct storage_job *job, const Atoll__Storage__V1__Config *settings)
+{
+    const struct atl_list names = atl_list_from_text(settings != NULL ? settings->nodes : NULL, &job->arena);
+    for (size_t i = 0; i < names.count; i++)
+        if (strcmp(names.items[i], job->agent->node) != 0 &&
+            atl_directory_node(job->agent->program->directory, names.items[i]) == NULL)
+            atl_request_warn(job->request, "nodes: the cluster has no node '%s'", names.items[i]);
+}
+
 /* --- create --- */
 
 static enum atl_code add_storage(struct storage_job *job, const struct storage_change *change)
@@ -292,6 +302,7 @@ void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *inp
         storage_job_fail(job);
         return;
     }
+    warn_of_unknown_nodes(job, create->config);
     storage_read_secrets(job->agent, &job->config, &job->arena);
     give_credential(job, &job->config.storages[job->config.count - 1]);
     Atoll__Storage__V1__CreateReply *reply = pb_storage_create_reply_new(&job->arena);
@@ -379,6 +390,7 @@ void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *inp
     }
     if (job->code == ATL_OK && storage != NULL && hides_volumes(storage_settings(storage), update->config))
         warn_if_used(job, storage);
+    warn_of_unknown_nodes(job, update->config);
     if (job->credential != NULL && is_esxi(reply->type))
         storage_esxi_forget(update->storage);
     if (job->code != ATL_OK)

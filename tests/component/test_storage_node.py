@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import struct
 import subprocess
 import time
@@ -85,6 +86,12 @@ class Storage(unittest.TestCase):
         self.assertIn("at most 256",
                       self.refused(400, self.env.rest, "POST", "/storage", storage="more", type="dir", path=str(self.top)))
         self.assertEqual(len(self.env.rest.get(self.env.path("storage"))), 256)
+
+    def test_an_unknown_node_gets_a_warning(self) -> None:
+        self.addCleanup(self.write_storages, "")
+        for words in (("create", "far", "--type", "dir", "--path", str(self.top)), ("update", "far")):
+            said = self.env.atoll("storage", *words, "--nodes", f"{self.env.name},typo").stderr
+            self.assertEqual(re.findall("has no node '(.*)'", said), ["typo"])
 
     def test_edited_files_work_and_auditors_see_their_warnings(self) -> None:
         self.addCleanup(self.write_storages, "")

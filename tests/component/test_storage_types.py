@@ -357,6 +357,7 @@ class Btrfs(Disks, unittest.TestCase):
         self.assertNotIn('"direct":true', env.run("ps", "-eww", "-o", "args").stdout)
         with self.assertRaisesRegex(ApiError, "not on a btrfs file system"):
             rest.post("/storage", storage="wrong", type="btrfs", path=f"{env.folder}/plain")
+        self.assertFalse(os.path.exists(f"{env.folder}/plain"))
 
     def test_a_stream_keeps_the_snapshots(self) -> None:
         do("post", "qemu", vmid=100, memory=32, scsi0="butter:0.001")
