@@ -125,6 +125,8 @@ class Rbd(unittest.TestCase):
         for name in ("tenant", "other"):
             self.ceph.run("rbd", "namespace", "create", f"vms/{name}")
         self.ceph.run("rbd", "create", "--size=1M", "vms/other/vm-110-disk-0")
+        with self.assertRaisesRegex(ApiError, "client.tenant may not read the Ceph pool 'vms'"):
+            self.add_storage("tenant", namespace="other", **login)
         self.add_storage("tenant", namespace="tenant", **login)
         self.make_guests("tenant")
         self.assertEqual((len(self.rbd("ls", "vms/tenant")), self.rbd("ls", "vms")), (3, []))

@@ -176,6 +176,9 @@ enum atl_code worker_rbd_check(const struct worker_call *call, int result, const
     if (result == -EBUSY)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "cannot %s '%s': a client or a linked clone uses it", what,
                         volume);
+    if (result == -ETIMEDOUT)
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "cannot %s '%s': Ceph does not answer; check its monitors and OSDs", what, volume);
     if (result == -ENOSPC || result == -EDQUOT)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot %s '%s': the Ceph pool is full", what, volume);
     return atl_fail(err, result == -EEXIST ? ATL_E_EXISTS : ATL_E_IO, NULL, "cannot %s '%s': %s", what,

@@ -59,12 +59,38 @@ static enum atl_code check_namespace(const struct worker_call *call, const struc
                     "the pool '%s' has no namespace '%s'; 'rbd namespace create' adds it", ceph->pool, name);
 }
 
+/* Only the OSDs check the user's rights to a pool. If they are silent, the monitors decide the status. */
+static enum atl_code check_readable(const struct worker_ceph *ceph, struct atl_error *err)
+{
+    rados_completion_t answer = NULL;
+    if (RADOS(aio_create_completion2)(NULL, NULL, &answer) != 0)
+        return ATL_OK;
+    int result = RADOS(aio_stat)(ceph->io, "rbd_directory", answer, NULL, NULL);
+    struct atl_wait wait = atl_wait_begin(ATL_SECOND, ATL_MS);
+    while (result == 0 && !RADOS(aio_is_complete)(answer) && atl_wait_pause(&wait))
+        continue;
+    if (result == 0 && RADOS(aio_is_complete)(answer))
+        result = RADOS(aio_get_return_value)(answer);
+    else if (result == 0)
+        (void)RADOS(aio_cancel)(ceph->io, answer); /* it may have ended meanwhile */
+    RADOS(aio_release)(answer);
+    if (result != -EPERM && result != -EACCES)
+        return ATL_OK;
+    worker_ceph_retire(); /* only a new connection gets changed rights */
+    return atl_fail(
+        err, ATL_E_IO, "username",
+        "client.%s may not read the Ceph pool '%s'; give it the OSD capability 'profile rbd pool=%s'",
+        ceph->user, ceph->pool, ceph->pool);
+}
+
 static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
     enum atl_code code = worker_ceph_connect(call, &ceph, err);
     if (code == ATL_OK)
         code = check_namespace(call, &ceph, err);
+    if (code == ATL_OK)
+        code = check_readable(&ceph, err);
     if (code == ATL_OK && call->settings->krbd)
         code = worker_krbd_load(call, err);
     if (code != ATL_OK)
