@@ -55,6 +55,12 @@ bool atl_volid_is_folder(const char *volid)
     return dot != NULL && strcmp(dot, ".subvol") == 0;
 }
 
+bool atl_volid_is_lun(const char *volid)
+{
+    const char *colon = volid[0] != '/' ? strchr(volid, ':') : NULL;
+    return colon != NULL && atl_volid_is_lun_name(colon + 1);
+}
+
 bool atl_volid_is_lun_name(const char *name)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";

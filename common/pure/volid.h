@@ -20,6 +20,8 @@ uint64_t atl_volid_image_bytes(uint64_t used_bytes);
 
 /* Is the name, without its storage, that of a LUN: "lun1" or "0.0.1.scsi-36001405abc"? It has no owner. */
 bool atl_volid_is_lun_name(const char *name);
+/* The same for a volume id. */
+bool atl_volid_is_lun(const char *volid);
 
 /* Do both ids mean one volume? A linked clone can be written with or without its base. */
 bool atl_volid_same(const char *left, const char *right);

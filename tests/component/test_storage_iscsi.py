@@ -75,6 +75,17 @@ class Direct(unittest.TestCase):
         self.do("post", "qemu", 100, "clone", newid=101, full=1, storage="local", format="raw")
         self.assertTrue(self.read_disk(101, "scsi0") == DATA)
 
+    def test_a_move_copies_the_lun_and_leaves_it(self) -> None:
+        self.do("post", "qemu", vmid=100, memory=32, scsi0="san:lun2", scsi1="san:lun1")
+        before = [file.read_bytes() for file in self.files]
+        self.do("post", "qemu", 100, "move_disk", disk="scsi0", storage="local", format="raw")
+        self.do("post", "qemu", 100, "status", "start")
+        self.do("post", "qemu", 100, "move_disk", disk="scsi1", storage="local", format="raw", delete=1)
+        self.do("post", "qemu", 100, "status", "stop")
+        self.assertTrue([self.read_disk(100, drive) for drive in ("scsi1", "scsi0")] == before)
+        self.assertTrue([file.read_bytes() for file in self.files] == before)
+        self.assertNotIn("san:", str(self.do("get", "qemu", 100, "config")))
+
     def test_atoll_changes_no_lun(self) -> None:
         self.do("post", "qemu", vmid=100, memory=32, scsi0="san:lun2")
         for cause, call in (("create the LUN", lambda: self.do("post", "qemu", 100, "config", scsi1="san:1")),

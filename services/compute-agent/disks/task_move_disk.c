@@ -18,14 +18,15 @@ static bool is_in_use(struct compute_vm_task *worker, const struct compute_disk 
     return disk->role != COMPUTE_DISK_UNUSED && compute_vm_is_active(worker);
 }
 
-/* loses_volume: the guest will no longer have the old volume. */
+/* loses_volume: the guest will no longer have the old volume. A LUN has no owner, so it is only copied. */
 static enum atl_code check_disk(struct compute_vm_task *worker, const struct compute_disk *disk,
                                 bool loses_volume, struct atl_error *err)
 {
     const char *name = worker->spec->disk;
     if (!compute_disk_has_state(disk) && disk->role != COMPUTE_DISK_UNUSED)
         return atl_fail(err, ATL_E_INVALID, "disk", "you can't move a cdrom: %s", name);
-    if (atl_volid_owner(disk->volid) != worker->spec->vmid)
+    if (atl_volid_owner(disk->volid) != worker->spec->vmid &&
+        (loses_volume || !atl_volid_is_lun(disk->volid)))
         return atl_fail(err, ATL_E_INVALID, "disk", "%s: '%s' does not belong to this guest", name,
                         disk->volid);
     if (compute_setting_given(worker->file.pending->config, name) ||
@@ -53,10 +54,11 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (disk == NULL)
         return fail_absent(worker, err);
-    enum atl_code code = check_disk(worker, disk, move->delete_source, err);
+    const bool deletes = move->delete_source && !atl_volid_is_lun(disk->volid);
+    enum atl_code code = check_disk(worker, disk, deletes, err);
     if (code == ATL_OK)
         code = compute_vm_volume_info(worker, disk->volid, &info, err);
-    if (code == ATL_OK && move->delete_source)
+    if (code == ATL_OK && deletes)
         code = compute_guest_check_no_clones(&worker->guest, disk->volid, err);
     if (code != ATL_OK)
         return code;
@@ -68,7 +70,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
         return atl_fail(err, ATL_E_STATE, "disk", "%s cannot move while the guest runs", disk->name);
     if (is_in_use(worker, disk))
         code = compute_vm_check_live_support(worker, err);
-    if (code == ATL_OK && move->delete_source)
+    if (code == ATL_OK && deletes)
         code = compute_vm_note_dropped(worker, (const char *const[]){disk->volid, NULL}, err);
     return code;
 }
@@ -81,7 +83,10 @@ static enum atl_code commit_move(struct compute_op *op, const char *volid, struc
         return fail_absent(worker, err);
     const char *old = disk->volid;
     compute_disk_set_volume(disk, volid, &worker->arena);
-    if (!worker->spec->operation->delete_source)
+    if (atl_volid_is_lun(old))
+        atl_task_log(worker->task, "%s: the LUN '%s' keeps its data; remove it on the server", disk->name,
+                     old);
+    else if (!worker->spec->operation->delete_source)
         compute_unused_add(worker->file.main->config, old, &worker->arena);
     atl_task_log(worker->task, "%s: the volume is now '%s'", disk->name, volid);
     return compute_vm_write_config(worker, err);

@@ -106,9 +106,8 @@ static enum atl_code check_disk(struct compute_op *op, const struct compute_op_v
     struct compute_vm_task *worker = op->worker;
     const struct compute_disk *disk = volume->setting;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const char *name = strchr(disk->volid, ':');
-    const char *reason = name != NULL && atl_volid_is_lun_name(name + 1) ? "is a LUN, which has no snapshots"
-                                                                         : "does not belong to this guest";
+    const char *reason =
+        atl_volid_is_lun(disk->volid) ? "is a LUN, which has no snapshots" : "does not belong to this guest";
     if (atl_volid_owner(disk->volid) == worker->spec->vmid) {
         enum atl_code code = inspect(worker, disk->volid, &info, err);
         if (code != ATL_OK)
