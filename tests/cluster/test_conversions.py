@@ -106,6 +106,20 @@ class Disks(Case):
         self.assertEqual({disk: self.arrived(100, disk) for disk in written}, written)
         self.assertEqual((volumes(1, 100), volumes(2, 100)), ([], [f"strict:vm-100-disk-{i}" for i in range(4)]))
 
+    def test_a_raw_file_of_odd_size_starts_and_migrates_live(self) -> None:
+        data = bytes(MIB) + os.urandom(MIB + 512)
+        self.make(105, scsi0="raw")
+        Path(pool, "data").write_bytes(data)
+        testbed.exec(1, "cp", "--sparse=always", f"{pool}/data", "/srv/local/images/105/vm-105-disk-0.raw")
+        task("qemu/105/status/start")
+        for source, target in ((1, 2), (2, 1)):
+            config(source, "qemu", 105)
+            run_task(testbed.rest(source), source, "qemu/105/migrate", target=f"n{target}", online=1, **{"with-local-disks": 1})
+        path = "/srv/local/images/" + config(1, "qemu", 105)["scsi0"].split(",")[0].split(":")[1]
+        task("qemu/105/status/stop")
+        testbed.exec(1, "cp", path, f"{pool}/data")
+        self.assertEqual(digest(Path(pool, "data").read_bytes()), digest(data))
+
     def test_a_linked_clone_and_its_template_arrive_whole(self) -> None:
         self.make(110, scsi0="qcow2")
         written = self.write(110, "scsi0")

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "disks/operation.h"
 #include "task/wait.h"
 
@@ -43,9 +44,7 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     alloc.vmid = request->vmid;
     alloc.purpose = request->purpose;
     alloc.format = request->format != NULL ? request->format : info->format;
-    /* With direct I/O, QEMU cannot write to a raw file that ends inside a block. */
-    const uint64_t unit = strcmp(alloc.format, "raw") == 0 ? 4096 : 1;
-    alloc.size_bytes = (info->size_bytes + unit - 1) / unit * unit;
+    alloc.size_bytes = compute_disk_direct_size(alloc.format, info->size_bytes);
     pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
     pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */
     /* Without discard, QEMU writes the zeroes of the whole disk into a raw image. */

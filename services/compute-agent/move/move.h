@@ -87,6 +87,7 @@ struct compute_move_jobs {
     size_t count;
 };
 
+bool compute_move_has_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_move move);
 /*
  * On the target: _alloc creates an empty volume. _receive creates one that the source's storage-agent fills,
  * and records the job for recovery. Both fill in ret_moved.

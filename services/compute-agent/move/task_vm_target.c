@@ -183,11 +183,6 @@ static enum atl_code handle_ask(struct target *target, const Atoll__Qemu__V1__As
 
 /* --- preparation --- */
 
-static bool has_move_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_move move)
-{
-    return strcmp(planned->move, compute_move_to_text(move)) == 0;
-}
-
 static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__Prepare *offer,
                                   struct atl_error *err)
 {
@@ -233,11 +228,11 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
         moved->volid = planned->volid; /* the replica */
     else if (planned->by_stream)
         code = find_streamed(target, moved, err);
-    else if (has_move_mode(planned, COMPUTE_MOVE_COPY))
+    else if (compute_move_has_mode(planned, COMPUTE_MOVE_COPY))
         code = compute_move_receive_volume(worker, planned, moved, &target->jobs, err);
     else
         code = compute_move_alloc_volume(worker, planned,
-                                         has_move_mode(planned, COMPUTE_MOVE_RECREATE) &&
+                                         compute_move_has_mode(planned, COMPUTE_MOVE_RECREATE) &&
                                              strcmp(planned->name, "tpmstate0") != 0,
                                          moved, err);
     if (code != ATL_OK)
@@ -277,7 +272,7 @@ static const char *set_sources(struct target *target, const struct compute_machi
         if (found == NULL)
             continue;
         struct compute_volume volume = *found;
-        if (has_move_mode(planned, COMPUTE_MOVE_MIRROR) && volume.size_bytes > planned->size_bytes)
+        if (compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR) && volume.size_bytes > planned->size_bytes)
             volume.slice_bytes = planned->size_bytes;
         xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
     }
@@ -338,7 +333,7 @@ static enum atl_code export_disks(struct target *target, struct atl_error *err)
     for (size_t i = 0; code == ATL_OK && i < target->prepare->n_moving; i++) {
         const Atoll__Qemu__V1__Moving *planned = target->prepare->moving[i];
         const char *name = NULL;
-        if (!has_move_mode(planned, COMPUTE_MOVE_MIRROR))
+        if (!compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR))
             continue;
         if (!has_server)
             code = compute_qmp_start_nbd(
@@ -452,7 +447,7 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
     if (code == ATL_OK && strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
     for (size_t i = 0; code == ATL_OK && i < target->prepare->n_moving; i++)
-        if (has_move_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
+        if (compute_move_has_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
             return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
     return code;
 }

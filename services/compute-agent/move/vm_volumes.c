@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/vm/disk_source.h"
 #include "guest/task_volumes.h"
 #include "move/move.h"
 
@@ -18,6 +19,11 @@ static enum atl_code add_job(struct compute_vm_task *worker, struct compute_move
 
 /* --- target --- */
 
+bool compute_move_has_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_move move)
+{
+    return strcmp(planned->move, compute_move_to_text(move)) == 0;
+}
+
 enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                                         const Atoll__Qemu__V1__Moving *planned, bool cloudinit,
                                         Atoll__Qemu__V1__Moved *ret_moved, struct atl_error *err)
@@ -28,7 +34,9 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
     request.vmid = worker->spec->vmid;
     request.purpose = atl_arena_strdup(&worker->arena, cloudinit ? "cloudinit" : "images");
     request.format = planned->format;
-    request.size_bytes = planned->size_bytes;
+    request.size_bytes = compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR)
+                             ? compute_disk_direct_size(planned->format, planned->size_bytes)
+                             : planned->size_bytes;
     pb_storage_alloc_request_set_format_is_wish(&request, true);
     pb_storage_alloc_request_set_may_be_dirty(&request, strcmp(planned->name, "tpmstate0") != 0);
     enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);

@@ -137,8 +137,7 @@ void compute_replica_track_arrival(struct compute_vm_task *worker, const Atoll__
         const Atoll__Qemu__V1__Moving *planned = prepare->moving[i];
         const char *node = NULL;
         struct atl_error error = {0};
-        if (planned->generation == NULL ||
-            strcmp(planned->move, compute_move_to_text(COMPUTE_MOVE_MIRROR)) != 0)
+        if (planned->generation == NULL || !compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR))
             continue;
         const char *bitmap =
             atl_arena_format(&worker->arena, COMPUTE_REPLICA_BITMAP "%s", planned->generation);

@@ -249,7 +249,9 @@ static enum atl_code file_info(const char *name, struct compute_volume *volume, 
         return atl_fail(err, ATL_E_ABSENT, name, "cannot find '%s': %s", volume->path, strerror(errno));
     volume->block = S_ISBLK(about.st_mode);
     int fd = open(volume->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
-    volume->no_direct = fd < 0 ? errno == EINVAL : !volume->block && has_checksums(fd);
+    const uint64_t size = (uint64_t)about.st_size;
+    const bool is_odd = compute_disk_direct_size(volume->format, size) != size;
+    volume->no_direct = fd < 0 ? errno == EINVAL : !volume->block && (is_odd || has_checksums(fd));
     if (fd >= 0)
         (void)close(fd);
     return ATL_OK;

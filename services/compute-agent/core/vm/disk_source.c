@@ -77,6 +77,12 @@ void compute_disk_layers_write(const struct compute_volume *volume, struct compu
         compute_xml_end(xml);
 }
 
+uint64_t compute_disk_direct_size(const char *format, uint64_t size_bytes)
+{
+    const uint64_t unit = format == NULL || strcmp(format, "raw") == 0 ? 4096 : 1;
+    return (size_bytes + unit - 1) / unit * unit;
+}
+
 char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "atoll-%.*s", (int)strcspn(volid, ":"), volid);

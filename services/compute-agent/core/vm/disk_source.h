@@ -16,6 +16,9 @@ void compute_disk_source_write(const struct compute_volume *volume, bool keeps_o
  */
 void compute_disk_layers_write(const struct compute_volume *volume, struct compute_xml *xml);
 
+/* Rounds a size up for direct I/O: QEMU cannot write to a raw file that ends inside a block. */
+uint64_t compute_disk_direct_size(const char *format, uint64_t size_bytes);
+
 /* The name under which libvirt has the key of the volume's storage. */
 char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
 

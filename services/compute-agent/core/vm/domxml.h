@@ -16,7 +16,7 @@ struct compute_volume {
     const char *format; /* "raw", "qcow2" */
     bool block;         /* a block device, not a file */
     bool shared;        /* shared with other nodes: libvirt must not change its owner */
-    bool no_direct;     /* the file system lacks O_DIRECT: cache=none becomes writeback */
+    bool no_direct;     /* O_DIRECT does not work: cache=none becomes writeback */
     const Atoll__Storage__V1__NetworkSource *network; /* QEMU uses this instead of the path; may be NULL */
     const char *secret_usage;                         /* names the key of `network` */
     uint64_t size_bytes;                              /* 0: unknown */
