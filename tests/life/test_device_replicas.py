@@ -145,6 +145,24 @@ def check_firmware(world: VmWorld) -> None:
     world.do(life, "post", "status/stop")
 
 
+def check_full_pool(world: VmWorld) -> None:
+    """The run gives up its scratch volume before a full pool would pause the guest."""
+    life, testbed = world.create(115), world.testbed
+    testbed.exec(1, "mount", "-t", "tmpfs", "-o", "size=2G", "pool", "/srv/thin")
+    world.do(life, "post", "config", virtio1="thin:0.0625")
+    testbed.exec(1, "fallocate", "--length=2030M", "/srv/thin/.filler")  # the rest is enough to begin, but below 1 %
+    wait_for("the new status", LIMIT_S, lambda: world.rest(life).get("/nodes/n1/storage/thin/status")["avail"] < 20 << 20, 0.5)
+    world.do(life, "post", "status/start")
+    world.rest(life).post("/cluster/replication", id="115-0", type="local", target="n2", schedule=NEVER)
+    status = Step(world, life, 0).wait_for_job(life)
+    assert "has no room left for the changed blocks" in status.get("error", ""), status
+    wait_for("the clean-up", LIMIT_S, lambda: not find_leftovers(world, life), 0.5)
+    assert world.rest(life).get(world.path(life, "status/current"))["qmpstatus"] == "running"
+    world.do(life, "post", "status/stop")
+    world.do(life, "delete", "")
+    testbed.exec(1, "umount", "--lazy", "/srv/thin")
+
+
 def check_container(world: CtWorld) -> None:
     life = tell(world, world.create(120), "write, stop")
     world.do(life, "put", "config", mp0="plain:0.015625,mp=/plain")
@@ -164,6 +182,7 @@ def main() -> None:
         add_storages(storages)
         parts = {"vm": lambda: check_vm(VmWorld(storages, True)), "moves": lambda: check_moves(VmWorld(storages, True)),
                  "firmware": lambda: check_firmware(VmWorld(storages, False)),
+                 "full": lambda: check_full_pool(VmWorld(storages, False)),
                  "container": lambda: check_container(CtWorld(storages))}
         for name in sys.argv[1:] or parts:
             parts[name]()

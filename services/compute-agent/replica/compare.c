@@ -73,8 +73,7 @@ void compute_replica_comparison_done(struct compute_replica_comparison *comparis
 
 static enum atl_code fail_write(const struct compute_replica_comparison *comparison, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_IO, NULL, "%s: cannot stage the changed blocks: %s", comparison->disk->name,
-                    strerror(errno));
+    return compute_replica_fail_staging(comparison->disk, err);
 }
 
 enum atl_code compute_replica_comparison_begin(struct compute_replica_comparison *comparison,

@@ -34,6 +34,14 @@ enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
     return ATL_OK;
 }
 
+/* A thin pool that fills between two checks reports only EIO. */
+enum atl_code compute_replica_fail_staging(const struct compute_replica_disk *disk, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_IO, NULL, "%s: cannot stage the changed blocks: %s%s", disk->name,
+                    strerror(errno),
+                    disk->scratch != NULL && errno == EIO ? "; the disk's storage may be full" : "");
+}
+
 /* The descriptor is older than all writes, so it reports each page that the storage has rejected. */
 enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk, uint64_t *ret_bytes,
                                             struct atl_error *err)
@@ -51,8 +59,7 @@ enum atl_code compute_replica_measure_image(const struct compute_replica_disk *d
                                 disk->image,
                                 NULL};
     if (fdatasync(disk->held_fd) != 0)
-        return atl_fail(err, ATL_E_IO, NULL, "%s: cannot stage the changed blocks: %s", disk->name,
-                        strerror(errno));
+        return compute_replica_fail_staging(disk, err);
     const enum atl_code code = atl_process_run(
         &(const struct atl_process_options){.argv = argv, .capture = OUTPUT_MAX_BYTES}, &output, NULL, err);
     if (code != ATL_OK)

@@ -131,6 +131,9 @@ ATL_MUST_CHECK enum atl_code compute_replica_lock_disks(struct compute_replica_s
 /* sync.c: for each turn of a long copy. Errors: ATL_E_CANCELLED; ATL_E_LIMIT a thin pool is nearly full. */
 ATL_MUST_CHECK enum atl_code compute_replica_check_copy(struct compute_replica_sync *sync,
                                                         struct atl_error *err);
+/* device.c: converts the errno of a write to the staged image. */
+ATL_MUST_CHECK enum atl_code compute_replica_fail_staging(const struct compute_replica_disk *disk,
+                                                          struct atl_error *err);
 /* sync.c: sets and logs disk->method. */
 void compute_replica_choose_method(const struct compute_replica_sync *sync,
                                    struct compute_replica_disk *disk);
