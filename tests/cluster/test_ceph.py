@@ -3,6 +3,7 @@
 import json
 import os
 import unittest
+import uuid
 from typing import Any
 
 import support_path  # noqa: F401
@@ -145,6 +146,8 @@ class Ceph(unittest.TestCase):
         self.testbed.power_off(1)
         wait_for_api("the loss of osd.0", 2 * LIMIT_S, lambda: self.osd_of(1)["status"] == "down", 1)
         self.assertIn("not safe", self.testbed.exec(2, "pveceph", "stop", "--service", "osd", check=False).stderr)
+        self.assertIn("do not restart the node now", self.do("post", "n2/drain"))
+        self.rest.put("/cluster/ceph/noout/n2", value=0)
         self.testbed.power_on(1)
         self.wait_whole()
         self.rest.post("/cluster/ha/nodes/n1/maintenance")
@@ -158,6 +161,16 @@ class Ceph(unittest.TestCase):
         self.assertIn("ATOLL_FEW_MONITORS", self.findings())
         self.do("post", "n1/ceph/mon/n1")
         self.wait_whole()
+
+    def test_7_the_setup_names_the_remedy_for_an_incomplete_osd(self) -> None:
+        self.testbed.exec(2, "ceph", "osd", "new", str(uuid.uuid4()))  # the first step of a creation
+        upid = self.rest.post(SETUP, nodes="n2,n3")  # n1 has a free disk
+        wait_for_api("the remedy", 2 * LIMIT_S, lambda: "destroy-osd 3 --cleanup 1" in task_log(self.rest, 3, upid))
+        self.rest.delete(f"/nodes/n3/tasks/{upid}")
+        self.testbed.atoll(3, "ceph", "out", "3")
+        self.testbed.atoll(3, "ceph", "destroy-osd", "3", "--cleanup", "1")
+        self.do("post", SETUP, nodes="n2,n3")
+        self.assertEqual(len(self.rest.get("/cluster/ceph/osds")), 3)
 
 
 if __name__ == "__main__":

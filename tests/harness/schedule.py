@@ -55,6 +55,7 @@ LONG = {
     "api.manual_browser": LongTest(40, ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c")),
     "clients.clients": LongTest(80, (GATEWAY + "http/", "proto/")),
     "clients.day": LongTest(300, ("tests/clients/", "proto/")),
+    "web.ceph_setup": LongTest(200, (GATEWAY + "web/places/ceph", STORAGE + "core/ceph/setup")),
     "web.firewall": LongTest(200, (GATEWAY + "web/", "tests/web/test_firewall.py")),
     "web.first_day": LongTest(150, (GATEWAY + "web/",)),
     "web.identity": LongTest(90, (GATEWAY + "web/", *IDENTITY)),
