@@ -240,6 +240,8 @@ static void on_process_end(const struct atl_process_end *end, void *user)
     char reason[160];
     task->process = NULL;
     task->lane->running -= slots_of(task);
+    if (task->tasks->standby != NULL)
+        atl_standby_note_end(task->tasks->standby);
     if (end->signal != 0)
         (void)snprintf(reason, sizeof reason, "interrupted: worker was terminated by signal %d (%s)",
                        end->signal, strsignal(end->signal));

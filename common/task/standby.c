@@ -14,6 +14,7 @@
 enum { CONTROL_FD = 3, FOLDER_ARGUMENT = 2, ARGUMENTS_MAX = 16 }; /* the task's lock replaces CONTROL_FD */
 #define START_DELAY (100 * ATL_MS) /* leaves the processors to the first steps of a task */
 #define SERIES_GAP  (500 * ATL_MS) /* in a series of tasks, the next one may come before that delay ends */
+#define LONG_PAUSE  (30 * ATL_MS)  /* a standby can start in such a pause between two tasks */
 #define IDLE_TIME   ATL_MINUTE
 #define NO_FOLDER   "(standby)"
 
@@ -25,6 +26,7 @@ struct atl_standby {
     struct atl_process *process;
     int control;
     atl_ns taken_at;
+    atl_ns ended_at; /* of the last task that has ended */
 };
 
 /* --- the agent --- */
@@ -103,10 +105,20 @@ struct atl_process *atl_standby_take(struct atl_standby *standby, const char *di
     }
     reset(standby);
     const atl_ns now = atl_clock_monotonic();
-    const atl_ns delay = now - standby->taken_at < SERIES_GAP ? 0 : START_DELAY;
+    const bool follows_pause = standby->ended_at > standby->taken_at && now - standby->ended_at >= LONG_PAUSE;
+    const atl_ns delay = now - standby->taken_at < SERIES_GAP && !follows_pause ? 0 : START_DELAY;
     standby->taken_at = now;
     standby->timer = atl_loop_timer(standby->loop, delay, 0, on_start_due, standby);
     return process;
+}
+
+void atl_standby_note_end(struct atl_standby *standby)
+{
+    standby->ended_at = atl_clock_monotonic();
+    if (standby->process != NULL || standby->timer == NULL)
+        return;
+    atl_timer_free(standby->timer);
+    standby->timer = atl_loop_timer(standby->loop, 0, 0, on_start_due, standby);
 }
 
 /* --- the worker --- */

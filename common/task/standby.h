@@ -1,7 +1,8 @@
 /*
  * A standby is a worker that starts before its task, so that the task does not wait for the dynamic linker.
- * The agent starts one shortly after each task's start, and ends it after a minute without a task. So an idle
- * node has none. A standby also exits when its agent dies.
+ * The agent starts one shortly after each task's start, or at its end if that comes first. If tasks follow
+ * each other without a pause, it starts one at once. It ends a standby after a minute without a task, so an
+ * idle node has none. A standby also exits when its agent dies.
  */
 #ifndef ATL_TASK_STANDBY_H
 #define ATL_TASK_STANDBY_H
@@ -23,6 +24,8 @@ void atl_standby_free(struct atl_standby *standby); /* ends a waiting process; a
  */
 struct atl_process *atl_standby_take(struct atl_standby *standby, const char *dir, int lock,
                                      atl_process_fn *fn, void *user);
+/* A worker has exited. Starts the planned process without further delay. */
+void atl_standby_note_end(struct atl_standby *standby);
 
 /* --- the worker --- */
 
