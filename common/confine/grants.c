@@ -36,8 +36,9 @@ static void add_backing_files(struct atl_confine_grants *grants, const char *pat
     struct atl_qcow2_backing backing = {.path = path, .is_qcow2 = true};
     for (unsigned int depth = 0; backing.is_qcow2 && depth < CHAIN_MAX; depth++) {
         backing = read_backing(backing.path, &grants->arena);
-        if (backing.path != NULL)
-            add_file(grants, backing.path, false);
+        if (backing.path == NULL)
+            return;
+        add_file(grants, backing.path, false);
     }
 }
 
