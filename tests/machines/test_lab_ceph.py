@@ -7,6 +7,7 @@ from typing import Any, cast
 import support_path  # noqa: F401
 from support import lab_image
 from support.lab import Lab
+from support.lab_packages import offer_packages
 from support.rest import ApiError
 from support.skips import require_root
 from support.wait import wait_for_api
@@ -57,6 +58,12 @@ def read_volume() -> str:
 
 class Ceph(unittest.TestCase):
     """The cases run in the order of their names."""
+
+    def test_0_apt_installs_the_missing_packages(self) -> None:
+        self.assertEqual(shell("command -v ceph-mds || true"), "")
+        offer_packages(lab, "ceph-mds", "ceph-fuse", "cryptsetup-bin")
+        do("post", "ceph/install")
+        self.assertIn("ceph version", shell("ceph-mds --version"))
 
     def test_1_daemons_are_units(self) -> None:
         shell("rm -r /usr/share/ceph/mgr/*/")  # an emulated manager needs a minute for each module

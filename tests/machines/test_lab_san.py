@@ -7,6 +7,7 @@ from typing import Any, cast
 import support_path  # noqa: F401
 from support import lab_image
 from support.lab import Lab
+from support.lab_packages import offer_packages
 from support.skips import require_root
 from support.wait import wait_for
 
@@ -25,6 +26,8 @@ def setUpModule() -> None:
     lab = SanLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     unittest.addModuleCleanup(lab.down)
     lab.up(1)
+    offer_packages(lab, "swtpm", "swtpm-tools")
+    shell("apt-get update; apt-get install --no-install-recommends swtpm swtpm-tools")
     add_storage()
 
 
@@ -84,4 +87,4 @@ class San(unittest.TestCase):
 
 if __name__ == "__main__":
     require_root("disk images of the lab")
-    unittest.main(verbosity=2, warnings="ignore")
+    unittest.main(verbosity=2, warnings="ignore", failfast=True)
