@@ -11,8 +11,8 @@ def offer_packages(lab: Lab, *names: str) -> None:
     machine, folder = lab.machine(1), Path(lab.machine(1).pool, "repository")
     os.makedirs(folder / "partial")
     (folder / "status").write_text(machine.run("cat /var/lib/dpkg/status"), encoding="utf-8")
-    run("apt-get", "install", "--yes", "--download-only", "--no-install-recommends", "-o", f"Dir::State::status={folder}/status",
-        "-o", f"Dir::Cache={folder}", "-o", f"Dir::Cache::archives={folder}", *names)
+    run("apt-get", "install", "--yes", "--download-only", "--no-install-recommends", "-o", f"Dir::Cache={folder}",
+        "-o", f"Dir::Cache::archives={folder}", "-o", f"Dir::State::status={folder}/status", *names)
     for package in folder.glob("*%*.deb"):  # apt would decode the name
         package.rename(folder / package.name.replace("%", ""))
     (folder / "Packages").write_text(run("dpkg-scanpackages", ".", cwd=folder), encoding="utf-8")
