@@ -1,9 +1,10 @@
 /* Opens the parts of metrics, and drives them with one timer. */
 #include "metrics/metrics.h"
-#include "io/process.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#include "io/process.h"
 
 enum { TICKS_PER_STEP = 6 };
 
