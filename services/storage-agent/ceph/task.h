@@ -66,7 +66,7 @@ ATL_MUST_CHECK enum atl_code storage_ceph_do(struct storage_ceph_op *op, Atoll__
 ATL_MUST_CHECK enum atl_code storage_ceph_do_all(struct storage_ceph_op *op,
                                                  const struct storage_ceph_script *script,
                                                  struct atl_error *err);
-/* Asks Ceph whether these daemons may go. Errors: ATL_E_STATE, with Ceph's reason. */
+/* Asks Ceph whether these daemons may go. Needs CEPH_OSD_MAP. Errors: ATL_E_STATE, with Ceph's reason. */
 ATL_MUST_CHECK enum atl_code storage_ceph_check_safe(struct storage_ceph_op *op, const char *kind,
                                                      const char *ids, bool destroys, struct atl_error *err);
 

@@ -121,11 +121,24 @@ static void space_is_judged_after_the_loss_of_a_node(void **state)
     assert_string_equal(summaries(&facts), "osd.2 is 76 % full;");
 }
 
+static void a_question_includes_the_osds_that_are_down(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_ceph_facts facts = {.arena = &arena};
+    (void)state;
+    facts.reports[CEPH_OSD_MAP] =
+        json_tokener_parse("{\"osds\":[{\"osd\":0,\"in\":1},{\"osd\":1,\"in\":1,\"up\":1},"
+                           "{\"osd\":2,\"in\":1,\"up\":1},{\"osd\":3}]}");
+    assert_string_equal(storage_ceph_with_down_osds(&facts, "1"), "0,1");
+    storage_ceph_facts_done(&facts);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_change_keeps_what_people_wrote),
         cmocka_unit_test(the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_first),
+        cmocka_unit_test(a_question_includes_the_osds_that_are_down),
         cmocka_unit_test(space_is_judged_after_the_loss_of_a_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

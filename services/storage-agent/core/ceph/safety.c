@@ -115,6 +115,17 @@ Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *
     return STORAGE_CEPH_COMMAND(arena, atl_arena_format(arena, "%s ok-to-stop", kind), {"ids", .words = ids});
 }
 
+const char *storage_ceph_with_down_osds(const struct storage_ceph_facts *facts, const char *ids)
+{
+    struct atl_list all = atl_list_from_text(ids, facts->arena);
+    json_object *osd = NULL;
+    for (size_t i = 0; (osd = atl_json_item(facts->reports[CEPH_OSD_MAP], "osds", i)) != NULL; i++)
+        if (atl_json_number(osd, "up") == 0 && atl_json_number(osd, "in") != 0)
+            atl_list_add(&all, atl_arena_format(facts->arena, "%" PRId64, atl_json_number(osd, "osd")),
+                         facts->arena);
+    return atl_list_to_text(&all, facts->arena);
+}
+
 const char *storage_ceph_daemons_of(const struct storage_ceph_facts *facts, const char *node,
                                     const char *kind)
 {

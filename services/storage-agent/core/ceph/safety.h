@@ -27,6 +27,11 @@ ATL_MUST_CHECK enum atl_code storage_ceph_check_sound(const struct storage_ceph_
 /* Returns the question for comma-separated ids of one kind, or NULL if the step is always safe. */
 Atoll__Ceph__V1__Command *storage_ceph_ask_safety(const char *kind, const char *ids, bool destroys,
                                                   struct atl_arena *arena);
+/*
+ * Adds the OSDs that are down to the ids of a question. Ceph answers from the reports of its placement
+ * groups, which count such an OSD for some more seconds. Needs CEPH_OSD_MAP.
+ */
+const char *storage_ceph_with_down_osds(const struct storage_ceph_facts *facts, const char *ids);
 /* Returns the comma-separated ids of a node's daemons of one kind, or NULL if it has none. */
 const char *storage_ceph_daemons_of(const struct storage_ceph_facts *facts, const char *node,
                                     const char *kind);
