@@ -114,6 +114,13 @@ class Ceph(unittest.TestCase):
                       shell("lsblk --fs; tail -n 40 /var/log/ceph/ceph-volume.log"))
         self.assertEqual(shell("ls /var/lib/ceph/osd; ls /etc/systemd/system/*.wants | grep -c ceph-volume@"), "ceph-0\n1")
 
+    def test_6_the_last_osd_frees_the_fast_disk(self) -> None:
+        do("post", "ceph/osd/0/out", force=1)
+        do("post", "ceph/stop", service="osd.0", force=1)
+        do("delete", "ceph/osd/0", cleanup=1, force=1)
+        unused = {row["by_id_link"] for row in do("get", "disks/list", type="unused", skipsmart=1)}
+        self.assertLessEqual({SECOND, FAST, NEW}, unused, shell("lsblk --fs; pvs; tail -n 40 /var/log/ceph/ceph-volume.log"))
+
 
 if __name__ == "__main__":
     require_root("disk images of the lab")

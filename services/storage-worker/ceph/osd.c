@@ -160,6 +160,32 @@ enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error 
 
 /* --- existing OSDs --- */
 
+static bool has_logical_volumes(const struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk)
+{
+    for (size_t i = 0; i < disks->groups->n_children; i++) {
+        const Atoll__Disk__V1__Group *group = disks->groups->children[i];
+        for (size_t k = 0; group->lvcount > 0 && k < group->n_children; k++)
+            if (worker_disks_at(disks, group->children[k]->name) == disk)
+                return true;
+    }
+    return false;
+}
+
+/* ceph-volume can leave the label of LVM on a disk after it has removed the last volume. */
+static enum atl_code wipe_emptied_disks(struct worker_node *node, struct atl_error *err)
+{
+    struct worker_disks *disks = &node->disks;
+    const enum atl_code code = worker_disks_survey(disks, err);
+    pb_disk_job_set_wipes(disks->job, true);
+    for (size_t i = 0; code == ATL_OK && i < node->report->n_volumes; i++) {
+        const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, node->report->volumes[i]->device);
+        if (disk != NULL && disk->used != NULL && strcmp(disk->used, "LVM") == 0 &&
+            !has_logical_volumes(disks, disk))
+            worker_disks_note(disks, disk->devpath, 0);
+    }
+    return code != ATL_OK ? code : worker_disks_wipe_noted(disks, err);
+}
+
 /* A disk that has failed cannot be wiped. Another cluster's OSD on this node may have the same id. */
 static void release_volumes(struct worker_node *node)
 {
@@ -168,9 +194,12 @@ static void release_volumes(struct worker_node *node)
         "ceph-volume", "lvm", "zap", "--osd-fsid", volume->osd_uuid, node->job->wipes ? "--destroy" : NULL,
         NULL};
     struct atl_error cause = {0};
-    if (run_ceph_volume(node, zap, &cause) != ATL_OK)
-        node->report->warning = atl_arena_strdup(node->arena, cause.text);
+    enum atl_code code = run_ceph_volume(node, zap, &cause);
     worker_disks_settle(&node->disks); /* until then, lsblk shows the old signatures */
+    if (code == ATL_OK && node->job->wipes)
+        code = wipe_emptied_disks(node, &cause);
+    if (code != ATL_OK)
+        node->report->warning = atl_arena_strdup(node->arena, cause.text);
 }
 
 static void disable_activation(struct worker_node *node)
