@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
-from support.rest import ApiError
+from support.rest import ApiError, TaskError
 from support.trial_disks import add_trial_disk
 
 env = cast(NodeEnv, None)
@@ -47,6 +47,13 @@ class Disks(unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "guest 100 has 'my-data:100/"):
             do("delete", "disks/directory/my-data")
         do("delete", "qemu/100")
+        self.assertIn("xfs", str(describe(self.disk)["contents"]))
+        with subprocess.Popen(env.node.enter("env", "-C", folder["path"], "cat"), bufsize=0, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as shell:
+            cast(Any, shell.stdin).write(b"x")
+            cast(Any, shell.stdout).read(1)
+            with self.assertRaisesRegex(TaskError, r"process \d+ \(cat\) uses it"):
+                do("delete", "disks/directory/my-data")
         do("delete", "disks/directory/my-data", **{"cleanup-config": 1, "cleanup-disks": 1})
         self.assertEqual(([row["storage"] for row in do("get", "/storage")], do("get", "disks/directory")), (["local"], []))
         self.assertEqual((env.run("wipefs", self.disk).stdout, describe(self.disk).get("used")), ("", None))

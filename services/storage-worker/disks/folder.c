@@ -1,6 +1,8 @@
 /* Folders on disks of their own. A systemd unit mounts each at boot. */
 #include <errno.h>
 #include <glob.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -151,6 +153,34 @@ static const char *find_device(struct worker_disks *disks, const Atoll__Disk__V1
     return strsep(&source, "\n");
 }
 
+/* Returns a process that has a file open in the folder or works there, or 0. */
+static long find_process(const char *path)
+{
+    const size_t length = strlen(path);
+    glob_t found = {0};
+    long pid = 0;
+    (void)glob("/proc/[0-9]*/{cwd,fd/*}", GLOB_BRACE | GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; pid == 0 && i < found.gl_pathc; i++) {
+        char target[PATH_MAX] = "";
+        if (readlink(found.gl_pathv[i], target, sizeof target - 1) > 0 &&
+            strncmp(target, path, length) == 0 && (target[length] == '\0' || target[length] == '/'))
+            pid = strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
+    }
+    globfree(&found);
+    return pid;
+}
+
+static enum atl_code unmount_folder(struct worker_disks *disks, const char *path, struct atl_error *err)
+{
+    const enum atl_code code = WORKER_DISKS_RUN(disks, err, "mount", "umount", path);
+    const long pid = code != ATL_OK ? find_process(path) : 0;
+    if (pid == 0)
+        return code;
+    return atl_fail(
+        err, ATL_E_CONFLICT, NULL, "cannot unmount '%s': process %ld (%s) uses it", path, pid,
+        worker_read_attribute(disks->call, atl_arena_format(disks->arena, "/proc/%ld", pid), "comm"));
+}
+
 enum atl_code worker_disks_remove_folder(struct worker_disks *disks, struct atl_error *err)
 {
     const Atoll__Disk__V1__Folder *folder = NULL;
@@ -168,7 +198,7 @@ enum atl_code worker_disks_remove_folder(struct worker_disks *disks, struct atl_
     if (code != ATL_OK || disks->job->only_checks)
         return code;
     if (worker_find_mount(disks->call, folder->path) != NULL)
-        code = WORKER_DISKS_RUN(disks, err, "mount", "umount", folder->path);
+        code = unmount_folder(disks, folder->path, err);
     if (code == ATL_OK)
         code = remove_unit(disks, folder->unitfile, err);
     if (code != ATL_OK)

@@ -37,8 +37,10 @@ static void mark(struct worker_disks *disks, const char *path, int64_t id, bool 
         Atoll__Disk__V1__Disk *disk = disks->all.entry[i];
         if (!worker_disk_covers(disk, device))
             continue;
-        pb_disk_disk_add_users(disk, disks->arena, NULL,
-                               atl_arena_format(disks->arena, "osd.%" PRId64 " of Ceph uses it", id));
+        char *user = atl_arena_format(disks->arena, "osd.%" PRId64 " of Ceph uses it", id);
+        pb_disk_disk_add_users(disk, disks->arena, NULL, user);
+        disk->users[disk->n_users - 1] = disk->users[0]; /* lists and errors show the first user */
+        disk->users[0] = user;
         pb_disk_disk_set_used(disk, disk->used != NULL ? disk->used : "ceph_bluestore");
         if (!has_data)
             continue;

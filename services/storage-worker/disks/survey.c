@@ -97,13 +97,17 @@ static enum atl_code read_users(struct worker_disks *disks, struct worker_labels
 }
 
 /* Without udev, lsblk knows no signatures. blkid fails for a device that has none. */
-static void probe(struct worker_disks *disks, Atoll__Disk__V1__Disk *disk)
+static void probe_all(struct worker_disks *disks)
 {
-    const char *const argv[] = {"blkid", "--probe", "--output=export", disk->devpath, NULL};
-    const struct worker_tool tool = {.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT};
-    char *report = NULL;
-    if (worker_run(disks->call, &tool, &report, NULL) == ATL_OK)
-        worker_disk_add_probe(disk, report, disks->arena);
+    for (size_t i = 0; i < disks->all.n_entry; i++) {
+        Atoll__Disk__V1__Disk *disk = disks->all.entry[i];
+        const char *const argv[] = {"blkid", "--probe", "--output=export", disk->devpath, NULL};
+        const struct worker_tool tool = {.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT};
+        char *report = NULL;
+        if (worker_run(disks->call, &tool, &report, NULL) == ATL_OK)
+            worker_disk_add_probe(disk, report, disks->arena);
+    }
+    worker_disks_share_probes(&disks->all);
 }
 
 enum atl_code worker_disks_survey(struct worker_disks *disks, struct atl_error *err)
@@ -128,9 +132,8 @@ enum atl_code worker_disks_survey(struct worker_disks *disks, struct atl_error *
     read_links(disks, &facts.links);
     read_trial_disks(disks, &facts.trial_disks);
     code = worker_disks_read(&facts, disks->arena, &disks->all, err);
-    for (size_t i = 0; i < disks->all.n_entry && access("/run/udev/control", F_OK) != 0; i++)
-        probe(disks, disks->all.entry[i]);
-    worker_disks_share_probes(&disks->all);
+    if (access("/run/udev/control", F_OK) != 0)
+        probe_all(disks);
     return code != ATL_OK ? code : worker_disks_mark_osds(disks, err);
 }
 
