@@ -93,8 +93,12 @@ class CephNode(unittest.TestCase):
             with self.assertRaisesRegex(ApiError, "still has 1 volume"):
                 do("delete", f"pool/{name}", remove_storages=1)
         do("delete", env.path("qemu/100"))
-        for name in ("vms", "coded-data", "coded-metadata"):
+        for name in ("coded-data", "coded-metadata"):
             do("delete", f"pool/{name}", remove_storages=1)
+        upid = env.rest.delete(env.path("ceph/pool/vms"))
+        env.rest.wait(upid)
+        self.assertIn("storage 'vms' has no pool now", str(env.rest.get(env.path("tasks", upid, "log"))))
+        env.rest.delete("/storage/vms")
         self.assertEqual((storages(), own_pools()), ({}, set()))
 
     def test_3_pools_that_cannot_work(self) -> None:
@@ -103,8 +107,10 @@ class CephNode(unittest.TestCase):
         self.assertNotIn("wide", str(do("get", "rules")) + env.run("ceph", "osd", "erasure-code-profile", "ls").stdout)
         upid = env.rest.post(env.path("ceph/pool"), name="wide", add_storages=0, **SMALL, **{"erasure-coding": "k=4,m=2"})
         env.rest.wait(upid)
-        self.assertIn("needs 6 places of the type host, and Ceph has 1; until you add more, it cannot store anything",
+        self.assertIn("needs 6 nodes with OSDs, and Ceph has 1; until you add more, it cannot store anything",
                       str(env.rest.get(env.path("tasks", upid, "log"))))
+        with self.assertRaisesRegex(TaskError, "the pools are 'wide-data' and 'wide-metadata'"):
+            do("delete", "pool/wide")
         for name in ("wide-data", "wide-metadata"):
             do("delete", f"pool/{name}")
 

@@ -143,9 +143,10 @@ static void ask_about(struct storage_job *job, const char *kind, const char *ids
     const Atoll__Ceph__V1__SafetyRequest *in = (const void *)job->input;
     const Atoll__Ceph__V1__Answer *answer = NULL;
     struct storage_ceph *ceph = job->extra;
-    job->code = storage_ceph_learn(ceph, CEPH_TOPIC(OSD_MAP), &job->err);
-    Atoll__Ceph__V1__Command *question =
-        storage_ceph_ask_safety(&ceph->facts, kind, ids, strcmp(in->action, "destroy") == 0);
+    const bool destroys = strcmp(in->action, "destroy") == 0;
+    if (!destroys && strcmp(kind, "osd") == 0)
+        job->code = storage_ceph_learn(ceph, CEPH_TOPIC(OSD_MAP), &job->err);
+    Atoll__Ceph__V1__Command *question = storage_ceph_ask_safety(&ceph->facts, kind, ids, destroys);
     storage_ceph_facts_done(&ceph->facts);
     if (job->code == ATL_OK)
         job->code = storage_ceph_ask(ceph, question, &answer, &job->err);

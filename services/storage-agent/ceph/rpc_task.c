@@ -144,8 +144,7 @@ static act_fn *check_pool_unused(struct storage_job *job, struct start_op *op)
         job->code = storage_check_may_delete(storage, &job->err);
         if (job->code != ATL_OK)
             return NULL;
-        if (in->remove_storages)
-            pb_ceph_work_add_storages(op->work, &job->arena, NULL, storage->id);
+        pb_ceph_work_add_storages(op->work, &job->arena, NULL, storage->id);
     }
     job->code = in->remove_storages ? storage_ceph_may_edit_storages(job) : ATL_OK;
     return in->force ? NULL : check_volumes;

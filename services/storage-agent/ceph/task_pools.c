@@ -44,14 +44,14 @@ static enum atl_code remove_storages(struct storage_ceph_op *op, struct atl_erro
     return ATL_OK;
 }
 
-/* After a failure. The pool may be missing, and Ceph keeps one that a file system has. */
-static void remove_new_pool(struct storage_ceph_op *op, const char *name, const char *ending)
+/* Runs the script. If that fails, runs each command of `undo`. */
+static enum atl_code do_or_undo(struct storage_ceph_op *op, const struct storage_ceph_script *script,
+                                const struct storage_ceph_script *undo, struct atl_error *err)
 {
-    struct storage_ceph_script script = {.arena = op->arena};
-    if (storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
-        storage_ceph_plan_pool_removal(op->facts, atl_arena_format(op->arena, "%s%s", name, ending), false,
-                                       &script, NULL) == ATL_OK)
-        (void)!storage_ceph_do_all(op, &script, NULL);
+    const enum atl_code code = storage_ceph_do_all(op, script, err);
+    for (size_t i = 0; code != ATL_OK && i < undo->count; i++)
+        (void)!storage_ceph_do(op, undo->commands[i], NULL);
+    return code;
 }
 
 /* --- pools --- */
@@ -95,40 +95,23 @@ static void warn_about_shortage(struct storage_ceph_op *op, const char *name, co
         atl_task_warn(op->task, "%s", text);
 }
 
-/* After a failure. Ceph keeps a rule or a profile that a pool has. */
-static void remove_new_coding(struct storage_ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
-                              bool had_rule)
-{
-    remove_new_pool(op, in->name, "-metadata");
-    if (!had_rule)
-        (void)!STORAGE_CEPH_DO(op, NULL, "osd crush rule rm",
-                               {"name", .text = atl_arena_format(op->arena, "%s-data", in->name)});
-    if (in->erasure_coding->profile == NULL)
-        (void)!STORAGE_CEPH_DO(
-            op, NULL, "osd erasure-code-profile rm",
-            {"name", .text = atl_arena_format(op->arena, STORAGE_CEPH_PROFILE_PREFIX "%s", in->name)});
-}
-
 enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
                                     bool resumes, struct atl_error *err)
 {
     struct storage_ceph_script script = {.arena = op->arena};
+    struct storage_ceph_script undo = {.arena = op->arena};
     enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
     if (code == ATL_OK)
         code = storage_ceph_plan_pool(op->facts, in, resumes, &script, err);
     if (code != ATL_OK)
         return code;
-    const bool had_rule = atl_json_find(op->facts->reports[CEPH_RULES], "rule_name",
-                                        atl_arena_format(op->arena, "%s-data", in->name)) != NULL;
+    if (!resumes)
+        storage_ceph_plan_pool_undo(op->facts, in, &undo);
     if (in->erasure_coding != NULL)
         atl_task_log(op->task, "creating the pools '%s-data' and '%s-metadata'", in->name, in->name);
     else
         atl_task_log(op->task, "creating pool '%s'", in->name);
-    code = storage_ceph_do_all(op, &script, err);
-    if (code != ATL_OK && !resumes)
-        remove_new_pool(op, in->name, in->erasure_coding != NULL ? "-data" : "");
-    if (code != ATL_OK && !resumes && in->erasure_coding != NULL)
-        remove_new_coding(op, in, had_rule);
+    code = do_or_undo(op, &script, &undo, err);
     if (code == ATL_OK)
         warn_about_shortage(op, in->name, in->erasure_coding != NULL ? "-data" : "");
     if (code != ATL_OK || (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL))
@@ -156,7 +139,8 @@ enum atl_code storage_ceph_update_pool(struct storage_ceph_op *op, struct atl_er
         return code;
     warn_about_risk(op, in->settings);
     code = storage_ceph_do_all(op, &script, err);
-    if (code == ATL_OK)
+    if (code == ATL_OK && in->settings != NULL &&
+        (in->settings->has_size || in->settings->has_min_size || in->settings->crush_rule != NULL))
         warn_about_shortage(op, in->name, "");
     return code;
 }
@@ -171,7 +155,12 @@ enum atl_code storage_ceph_destroy_pool(struct storage_ceph_op *op, struct atl_e
             op->facts, in->name, !in->has_remove_ecprofile || in->remove_ecprofile, &script, err);
     if (code == ATL_OK)
         code = storage_ceph_do_all(op, &script, err);
-    return code != ATL_OK ? code : remove_storages(op, err);
+    if (code != ATL_OK || in->remove_storages)
+        return code != ATL_OK ? code : remove_storages(op, err);
+    for (size_t i = 0; i < op->work->n_storages; i++)
+        atl_task_log(op->task, "storage '%s' has no pool now; remove it with 'atoll storage delete %s'",
+                     op->work->storages[i], op->work->storages[i]);
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_set_flags(struct storage_ceph_op *op, struct atl_error *err)
@@ -212,7 +201,8 @@ static bool is_served(struct storage_ceph_op *op, const struct storage_ceph_goal
 }
 
 static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *name, uint32_t pg_num,
-                                      struct storage_ceph_script *script, struct atl_error *err)
+                                      struct storage_ceph_script *script, struct storage_ceph_script *undo,
+                                      struct atl_error *err)
 {
     enum { METADATA_PGS_MIN = 8 };
     char *const pools[] = {atl_arena_format(op->arena, "%s_data", name),
@@ -234,6 +224,7 @@ static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *na
         const enum atl_code code = storage_ceph_plan_pool(op->facts, &pool, false, script, err);
         if (code != ATL_OK)
             return code;
+        storage_ceph_plan_pool_undo(op->facts, &pool, undo);
     }
     STORAGE_CEPH_ADD(script, "fs new", {"fs_name", .text = name}, {"metadata", .text = pools[1]},
                      {"data", .text = pools[0]});
@@ -250,21 +241,19 @@ enum atl_code storage_ceph_create_file_system(struct storage_ceph_op *op, struct
     const Atoll__Ceph__V1__AddFileSystemRequest *in = op->input;
     const char *name = in->name != NULL ? in->name : "cephfs";
     struct storage_ceph_script script = {.arena = op->arena};
+    struct storage_ceph_script undo = {.arena = op->arena};
     Atoll__Storage__V1__Config settings = pb_storage_config();
     enum atl_code code = storage_ceph_lock(op, err);
     if (code == ATL_OK)
         code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS | CEPH_TOPIC(FS_MAP), err);
     if (code == ATL_OK)
-        code = plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, err);
+        code = plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, &undo, err);
     if (code != ATL_OK)
         return code;
     atl_task_log(op->task, "creating the file system '%s' and its two pools", name);
-    code = storage_ceph_do_all(op, &script, err);
-    if (code != ATL_OK) {
-        remove_new_pool(op, name, "_data");
-        remove_new_pool(op, name, "_metadata");
+    code = do_or_undo(op, &script, &undo, err);
+    if (code != ATL_OK)
         return code;
-    }
     storage_ceph_unlock(op);
     code = storage_ceph_await(op,
                               &(const struct storage_ceph_goal){CEPH_TOPIC(FS_MAP), is_served,

@@ -68,10 +68,20 @@ static const char *record_path(const struct worker_call *call, const char *path)
         call, "mounts", atl_arena_format(call->arena, "%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, path)));
 }
 
-/* The file names the path at which this program has mounted the storage. */
+/* The file names the path at which the storage is mounted. */
 static const char *place_path(const struct worker_call *call, const char *storage)
 {
     return worker_private_path(call, "mounts", atl_arena_format(call->arena, "%s:path", storage));
+}
+
+/* A storage may also use a mount that an earlier one has left. */
+static enum atl_code record_place(const struct worker_call *call, const char *path, struct atl_error *err)
+{
+    char earlier[SOURCE_MAX_BYTES];
+    const char *file = place_path(call, call->in->storage);
+    if (atl_fs_read_text(file, earlier, sizeof earlier, NULL, NULL) == ATL_OK && strcmp(earlier, path) == 0)
+        return ATL_OK;
+    return atl_fs_replace(file, path, strlen(path), NULL, err);
 }
 
 static enum atl_code mount_now(struct worker_call *call, const struct worker_mount *mount, const char *path,
@@ -80,8 +90,6 @@ static enum atl_code mount_now(struct worker_call *call, const struct worker_mou
     (void)mkdir(path, 0755); /* the mount reports a failure */
     enum atl_code code =
         atl_fs_replace(record_path(call, path), mount->source, strlen(mount->source), NULL, err);
-    if (code == ATL_OK)
-        code = atl_fs_replace(place_path(call, call->in->storage), path, strlen(path), NULL, err);
     if (code != ATL_OK)
         return code;
     code = mount->mount(call, err);
@@ -130,7 +138,9 @@ enum atl_code worker_mount_status(struct worker_call *call, const struct worker_
         return ATL_E_INVALID;
     const char *path = resolve_path(call);
     struct statvfs space;
-    const enum atl_code code = ensure_mounted(call, mount, path, err);
+    enum atl_code code = ensure_mounted(call, mount, path, err);
+    if (code == ATL_OK)
+        code = record_place(call, path, err);
     if (code != ATL_OK)
         return code;
     if (statvfs(path, &space) != 0) {

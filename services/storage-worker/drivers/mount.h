@@ -16,7 +16,7 @@ struct worker_mount {
 ATL_MUST_CHECK enum atl_code worker_mount_status(struct worker_call *call, const struct worker_mount *mount,
                                                  struct atl_error *err);
 
-/* Unmounts a storage whose file system is gone. The programs that wait for it get an error. */
+/* Unmounts a storage after its file system was destroyed. Blocked calls on it fail. */
 ATL_MUST_CHECK enum atl_code worker_mount_abandon(struct worker_call *call, const char *storage,
                                                   const char *kind, struct atl_error *err);
 

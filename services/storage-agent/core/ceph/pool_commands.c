@@ -66,7 +66,28 @@ static void allow_size(struct storage_ceph_script *script, const Atoll__Ceph__V1
                          {"name", .text = "mon_allow_pool_size_one"}, {"value", .text = "true"});
 }
 
+static void delete_pool(struct storage_ceph_script *script, const char *name)
+{
+    STORAGE_CEPH_ADD(script, "osd pool delete", {"pool", .text = name}, {"pool2", .text = name},
+                     {"yes_i_really_really_mean_it", .json = "true"});
+}
+
 /* --- new pools --- */
+
+struct names {
+    const char *metadata; /* without erasure coding, the same as `data` */
+    const char *data;     /* also the name of its rule */
+    const char *profile;
+};
+
+static struct names names_of(const Atoll__Ceph__V1__CreatePoolRequest *request, struct atl_arena *arena)
+{
+    if (request->erasure_coding == NULL)
+        return (struct names){request->name, request->name, NULL};
+    return (struct names){atl_arena_format(arena, "%s-metadata", request->name),
+                          atl_arena_format(arena, "%s-data", request->name),
+                          atl_arena_format(arena, "pve_ec_%s", request->name)};
+}
 
 static uint32_t default_of(const struct storage_ceph_facts *facts, const char *name, uint32_t otherwise)
 {
@@ -131,29 +152,52 @@ enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
 {
     const Atoll__Ceph__V1__ErasureCoding *coding = request->erasure_coding;
     Atoll__Ceph__V1__PoolSettings settings = with_defaults(facts, request->settings);
-    const char *const names[] = {
-        atl_arena_format(facts->arena, "%s%s", request->name, coding != NULL ? "-metadata" : ""),
-        atl_arena_format(facts->arena, "%s%s", request->name, coding != NULL ? "-data" : "")};
-    for (size_t i = 0; !resumes && i < ATL_COUNT(names); i++)
-        if (storage_ceph_find_pool(facts, names[i]) != NULL)
-            return atl_fail(err, ATL_E_EXISTS, "name", "pool '%s' already exists", names[i]);
+    const struct names names = names_of(request, facts->arena);
+    const char *const pools[] = {names.metadata, names.data};
+    for (size_t i = 0; !resumes && i < ATL_COUNT(pools); i++)
+        if (storage_ceph_find_pool(facts, pools[i]) != NULL)
+            return atl_fail(err, ATL_E_EXISTS, "name", "pool '%s' already exists", pools[i]);
     const enum atl_code code = check_settings(facts, &settings, settings.size, err);
     if (code != ATL_OK)
         return code;
     allow_size(script, &settings);
     if (coding != NULL) {
-        add_erasure_pool(script, names[1],
-                         atl_arena_format(facts->arena, STORAGE_CEPH_PROFILE_PREFIX "%s", request->name),
-                         coding, settings);
+        add_erasure_pool(script, names.data, names.profile, coding, settings);
         settings.pg_num = settings.pg_num < METADATA_PGS ? settings.pg_num : METADATA_PGS;
         settings.has_pg_num_min = settings.has_target_size_ratio = false;
         settings.target_size = NULL;
     }
-    add_pool(script, names[0], settings, NULL);
+    add_pool(script, names.metadata, settings, NULL);
     return ATL_OK;
 }
 
+void storage_ceph_plan_pool_undo(const struct storage_ceph_facts *facts,
+                                 const Atoll__Ceph__V1__CreatePoolRequest *request,
+                                 struct storage_ceph_script *script)
+{
+    const struct names names = names_of(request, facts->arena);
+    delete_pool(script, names.data);
+    if (request->erasure_coding == NULL)
+        return;
+    delete_pool(script, names.metadata);
+    if (atl_json_find(facts->reports[CEPH_RULES], "rule_name", names.data) == NULL)
+        STORAGE_CEPH_ADD(script, "osd crush rule rm", {"name", .text = names.data});
+    if (request->erasure_coding->profile == NULL)
+        STORAGE_CEPH_ADD(script, "osd erasure-code-profile rm", {"name", .text = names.profile});
+}
+
 /* --- existing pools --- */
+
+static enum atl_code fail_absent(const struct storage_ceph_facts *facts, const char *name,
+                                 struct atl_error *err)
+{
+    const char *data = atl_arena_format(facts->arena, "%s-data", name);
+    if (storage_ceph_find_pool(facts, data) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", name);
+    return atl_fail(err, ATL_E_ABSENT, NULL,
+                    "pool '%s' does not exist; with erasure coding, the pools are '%s' and '%s-metadata'",
+                    name, data, name);
+}
 
 /* Forms send all settings. A new size keeps min_size where it can. */
 static void drop_unchanged(json_object *pool, Atoll__Ceph__V1__PoolSettings *settings)
@@ -174,7 +218,7 @@ enum atl_code storage_ceph_plan_pool_update(const struct storage_ceph_facts *fac
         request->settings != NULL ? *request->settings : pb_ceph_pool_settings();
     json_object *pool = storage_ceph_find_pool(facts, request->name);
     if (pool == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", request->name);
+        return fail_absent(facts, request->name, err);
     const uint32_t old_size = (uint32_t)atl_json_number(pool, "size");
     drop_unchanged(pool, &settings);
     if (settings.has_size && atl_json_number(pool, "type") == ERASURE)
@@ -203,15 +247,14 @@ enum atl_code storage_ceph_plan_pool_removal(const struct storage_ceph_facts *fa
     json_object *pool = storage_ceph_find_pool(facts, name);
     json_object *other = NULL;
     if (pool == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", name);
+        return fail_absent(facts, name, err);
     if (storage_ceph_has_word(".mgr,device_health_metrics", name))
         return atl_fail(err, ATL_E_INVALID, "name", "pool '%s' belongs to Ceph's managers", name);
     const char *profile = atl_json_text(pool, "erasure_code_profile");
     for (size_t i = 0; (other = atl_json_item(facts->reports[CEPH_OSD_MAP], "pools", i)) != NULL; i++)
         with_profile = with_profile &&
                        (other == pool || strcmp(atl_json_text(other, "erasure_code_profile"), profile) != 0);
-    STORAGE_CEPH_ADD(script, "osd pool delete", {"pool", .text = name}, {"pool2", .text = name},
-                     {"yes_i_really_really_mean_it", .json = "true"});
+    delete_pool(script, name);
     if (with_profile && atl_json_number(pool, "type") == ERASURE && strcmp(profile, "default") != 0)
         STORAGE_CEPH_ADD(script, "osd erasure-code-profile rm", {"name", .text = profile});
     return ATL_OK;

@@ -5,14 +5,20 @@
 #include "atoll/ceph/v1/pool.msg.h"
 #include "core/ceph/facts.h"
 
-#define STORAGE_CEPH_PROFILE_PREFIX "pve_ec_" /* of the profile that an erasure-coded pool gets */
-#define CEPH_FOR_POOL_COMMANDS      (CEPH_TOPIC(STATUS) | CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(RULES))
+#define CEPH_FOR_POOL_COMMANDS (CEPH_TOPIC(STATUS) | CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(RULES))
 
 /* The commands may be repeated. Errors: ATL_E_INVALID; ATL_E_EXISTS, unless `resumes` is set. */
 ATL_MUST_CHECK enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
                                                     const Atoll__Ceph__V1__CreatePoolRequest *request,
                                                     bool resumes, struct storage_ceph_script *script,
                                                     struct atl_error *err);
+/*
+ * Plans the clean-up after a failed creation, from the facts before it. Each command may fail, because Ceph
+ * keeps a pool, rule or profile that is in use.
+ */
+void storage_ceph_plan_pool_undo(const struct storage_ceph_facts *facts,
+                                 const Atoll__Ceph__V1__CreatePoolRequest *request,
+                                 struct storage_ceph_script *script);
 /* Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_STATE it would lower the size while Ceph lacks copies. */
 ATL_MUST_CHECK enum atl_code storage_ceph_plan_pool_update(const struct storage_ceph_facts *facts,
                                                            const Atoll__Ceph__V1__UpdatePoolRequest *request,

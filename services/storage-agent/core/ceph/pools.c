@@ -135,25 +135,48 @@ static Atoll__Ceph__V1__Rule *describe_rule(const struct storage_ceph_facts *fac
     return row;
 }
 
+/* A NULL device_class matches each OSD. */
+static bool has_osd(json_object *tree, json_object *item, const char *device_class, unsigned int depth)
+{
+    enum { DEPTH_MAX = 16 };
+    json_object *id = NULL;
+    if (strcmp(atl_json_text(item, "type"), "osd") == 0)
+        return device_class == NULL || strcmp(atl_json_text(item, "device_class"), device_class) == 0;
+    for (size_t i = 0; depth < DEPTH_MAX && (id = atl_json_item(item, "children", i)) != NULL; i++)
+        if (has_osd(tree, find_by_id(tree, "id", id), device_class, depth + 1))
+            return true;
+    return false;
+}
+
+static const char *name_places(const Atoll__Ceph__V1__Rule *rule, struct atl_arena *arena)
+{
+    const char *osds = rule->device_class != NULL
+                           ? atl_arena_format(arena, "OSDs of the class %s", rule->device_class)
+                           : "OSDs";
+    if (strcmp(rule->failure_domain, "osd") == 0)
+        return osds;
+    if (strcmp(rule->failure_domain, "host") == 0)
+        return atl_arena_format(arena, "nodes with %s", osds);
+    return atl_arena_format(arena, "%s buckets with %s", rule->failure_domain, osds);
+}
+
 const char *storage_ceph_pool_shortage(const struct storage_ceph_facts *facts, const char *name)
 {
     json_object *pool = storage_ceph_find_pool(facts, name);
-    json_object *rule = find_by_id(facts->reports[CEPH_RULES], "rule_id", atl_json_get(pool, "crush_rule"));
-    const char *domain = rule != NULL ? describe_rule(facts, rule)->failure_domain : NULL;
-    json_object *item = NULL;
+    json_object *tree = storage_ceph_fact(facts, CEPH_OSD_TREE, "nodes");
+    const Atoll__Ceph__V1__Rule *rule = describe_rule(
+        facts, find_by_id(facts->reports[CEPH_RULES], "rule_id", atl_json_get(pool, "crush_rule")));
+    const int64_t size = atl_json_number(pool, "size");
     int64_t count = 0;
-    for (size_t i = 0;
-         domain != NULL && (item = atl_json_item(facts->reports[CEPH_OSD_TREE], "nodes", i)) != NULL; i++)
-        count += strcmp(atl_json_text(item, "type"), domain) == 0 &&
-                 (strcmp(domain, "osd") == 0 || atl_json_item(item, "children", 0) != NULL);
-    if (count == 0 || count >= atl_json_number(pool, "size"))
+    for (size_t i = 0; rule->failure_domain != NULL && count < size && i < atl_json_length(tree); i++)
+        count += strcmp(atl_json_text(atl_json_at(tree, i), "type"), rule->failure_domain) == 0 &&
+                 has_osd(tree, atl_json_at(tree, i), rule->device_class, 0);
+    if (rule->failure_domain == NULL || count >= size || (count == 0 && rule->device_class == NULL))
         return NULL;
-    return atl_arena_format(facts->arena,
-                            "pool '%s' needs %" PRId64 " places of the type %s, and Ceph has %" PRId64
-                            "; until you add more, it %s",
-                            name, atl_json_number(pool, "size"), domain, count,
-                            count < atl_json_number(pool, "min_size") ? "cannot store anything"
-                                                                      : "lacks redundancy");
+    return atl_arena_format(
+        facts->arena, "pool '%s' needs %" PRId64 " %s, and Ceph has %" PRId64 "; until you add more, it %s",
+        name, size, name_places(rule, facts->arena), count,
+        count < atl_json_number(pool, "min_size") ? "cannot store anything" : "lacks redundancy");
 }
 
 void *storage_ceph_view_rules(const struct storage_ceph_facts *facts, const void *input,
