@@ -122,6 +122,11 @@ class Packages(ImportCase):
                 self.assert_disk("scsi0", SYSTEM)
                 self.remove_guests()
 
+    def test_a_disk_below_its_declared_size_gets_a_warning(self) -> None:
+        for content, count in ((SYSTEM, 0), (SYSTEM[:MIB], 1)):
+            warnings = [row["type"] for row in self.metadata(self.ova(to_vmdk(content)))["warnings"]]
+            self.assertEqual(warnings.count("disk-is-smaller"), count)
+
     def test_an_odd_archive_is_refused_before_a_guest_exists(self) -> None:
         vmdk, ovf = to_vmdk(SYSTEM), OVF.encode()
         whole = archive({"app.ovf": ovf, DISK: vmdk})
@@ -156,7 +161,8 @@ class Packages(ImportCase):
         members = {"app.ovf": OVF.encode(), DISK: to_vmdk(SYSTEM, "monolithicSparse")}
         changed = {**members, DISK: members[DISK][:-1] + b"?", "app.mf": manifest(members)}
         cases = [(ApiError, f"(?s)400.*'{DISK}' is damaged or was changed", changed),
-                 (TaskError, "damaged, truncated", {**members, DISK: members[DISK][:MIB], "other": bytes(4 * MIB)})]
+                 (TaskError, f"'{DISK}': the image is damaged, truncated or in use: qemu-img: (?!qemu-img)",
+                  {**members, DISK: members[DISK][:MIB], "other": bytes(4 * MIB)})]
         for error, cause, content in cases:
             with self.assertRaisesRegex(error, cause):
                 self.rest.wait(self.create(f"{self.put('bad.ova', archive(content))}/{DISK}"))

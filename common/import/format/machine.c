@@ -44,6 +44,7 @@ static const char *const warning_texts[][2] = {
     {"controller-changed", "the disk gets another controller; the guest needs its driver to boot"},
     {"device-ignored", "the device is not imported"},
     {"disk-is-shared", "other machines share this disk; the new VM gets a copy of its own"},
+    {"disk-is-smaller", "the disk is smaller than the OVF file declares; grow it after the import"},
     {"efi-state-lost", "the boot entries and keys of UEFI are not imported"},
     {"guest-is-running", "the machine is running or suspended; shut it down before the import"},
     {"nvme-unsupported", "the NVMe disk gets another controller; the guest needs its driver to boot"},
@@ -76,15 +77,29 @@ void atl_machine_warn(struct atl_machine *machine, const char *type, const char 
 
 /* --- settings --- */
 
+/* Returns the next character, without its accent if it is a Latin letter. */
+static char take_letter(const char **text)
+{
+    static const char letters[] = /* U+00C0 to U+017F */
+        "AAAAAAACEEEEIIIIDNOOOOO-OUUUUYTsaaaaaaaceeeeiiiidnooooo-ouuuuyty"
+        "AaAaAaCcCcCcCcDdDdEeEeEeEeEeGgGgGgGgHhHhIiIiIiIiIiIiJjKkkLlLlLlL"
+        "lLlNnNnNnnNnOoOoOoOoRrRrRrSsSsSsSsTtTtTtUuUuUuUuUuUuWwYyYZzZzZzs";
+    const unsigned char *at = (const unsigned char *)*text;
+    const bool is_latin = at[0] >= 0xc3 && at[0] <= 0xc5 && (at[1] & 0xc0) == 0x80;
+    *text += is_latin ? 2 : 1;
+    return is_latin ? letters[(at[0] - 0xc3) * 64 + (at[1] & 0x3f)] : (char)at[0];
+}
+
 static char *to_dns_name(const char *text, struct atl_arena *arena)
 {
     char *name = atl_arena_alloc(arena, NAME_LENGTH_MAX + 1);
     size_t length = 0;
-    for (; text != NULL && *text != '\0' && length < NAME_LENGTH_MAX; text++) {
-        if (isalnum((unsigned char)*text))
-            name[length++] = *text;
+    while (text != NULL && *text != '\0' && length < NAME_LENGTH_MAX) {
+        const char letter = take_letter(&text);
+        if (isalnum((unsigned char)letter))
+            name[length++] = letter;
         else if (length > 0 && isalnum((unsigned char)name[length - 1]))
-            name[length++] = *text == '.' ? '.' : '-';
+            name[length++] = letter == '.' ? '.' : '-';
     }
     if (length > 0 && !isalnum((unsigned char)name[length - 1]))
         name[length - 1] = '\0';

@@ -48,7 +48,7 @@ static void settings_and_disks_are_read(void **state)
 {
     (void)state;
     /* clang-format off */
-    static const char text[] = ENVELOPE("a &amp; b.vmdk", "<Name> My_App (1.0) </Name>", UEFI
+    static const char text[] = ENVELOPE("a &amp; b.vmdk", "<Name> Büro_Łódź (1.0) </Name>", UEFI
         "<Item ovf:configuration='x small'><ResourceType>3</ResourceType><VirtualQuantity>6</VirtualQuantity>"
         "<vmw:CoresPerSocket>2</vmw:CoresPerSocket></Item>"
         "<Item ovf:configuration='big'><ResourceType>3</ResourceType><VirtualQuantity>8</VirtualQuantity></Item>"
@@ -58,7 +58,8 @@ static void settings_and_disks_are_read(void **state)
         DISK("a", "7") DISK("b", "8") CONTROLLER("20", "7", "AHCI") CONTROLLER("20", "8", "AHCI"));
     /* clang-format on */
     assert_gives(
-        text, "{'name':'My-App-1.0','sockets':3,'cores':2,'memory':4096,'bios':'ovmf','boot':'order=sata1'}");
+        text,
+        "{'name':'Buro-Lodz-1.0','sockets':3,'cores':2,'memory':4096,'bios':'ovmf','boot':'order=sata1'}");
     assert_gives(text, "'disks':{'sata1':{'volid':'a & b.vmdk'},'sata2':{'size':1572864000}}");
     assert_gives(text, "'net':{'net0':{'model':'vmxnet3','macaddr':'00:50:56:AA:BB:CC'}}");
 }

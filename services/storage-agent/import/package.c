@@ -14,7 +14,7 @@
 #include "io/loop.h"
 #include "transfer/source.h"
 
-enum { HASH_BLOCK = 1 << 20 };
+enum { HASH_BLOCK = 1 << 20, ROUNDING_BYTES = 1 << 20 };
 /* A request checks its disks one after the other, and has 30 seconds for all. */
 #define EARLY_CHECK_BYTES   (UINT64_C(4) << 30)
 #define EARLY_CHECK_TIMEOUT (3 * ATL_SECOND)
@@ -280,6 +280,10 @@ static enum atl_code describe_disk(const struct package *package,
         pb_storage_import_metadata_add_warnings(
             package->contents->metadata, arena, NULL,
             atl_machine_warning("ova-needs-extracting", entry->key, NULL, arena));
+    if (entry->value->size > disk.size_bytes + ROUNDING_BYTES)
+        pb_storage_import_metadata_add_warnings(
+            package->contents->metadata, arena, NULL,
+            atl_machine_warning("disk-is-smaller", entry->key, NULL, arena));
     pb_storage_import_disk_set_size(entry->value, disk.size_bytes);
     entry->value->volid =
         atl_arena_format(arena, "%s/%s", storage_volume_to_text(&package->origin->package, arena),

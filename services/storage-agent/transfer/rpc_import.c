@@ -97,8 +97,10 @@ static enum atl_code check_complete(struct storage_copy *copy, struct atl_error 
     enum atl_code code = storage_run(&run, &cause);
     if (code == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s%s",
-                    code == ATL_E_IO ? "the image is damaged, truncated or in use: " : "", cause.text);
+    if (code != ATL_E_IO)
+        return atl_fail(err, code, NULL, "%s", cause.text);
+    return atl_fail(err, code, NULL, "'%s': the image is damaged, truncated or in use: %s", copy->probed_name,
+                    cause.text);
 }
 
 static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *err)

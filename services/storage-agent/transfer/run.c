@@ -74,6 +74,9 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
     if (end->exit_status == NOT_FOUND && message != NULL &&
         strstr(message, "failed to execute") != NULL) /* setpriv, atoll-confine */
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
+    if (message != NULL && strncmp(message, program, strlen(program)) == 0 &&
+        strncmp(message + strlen(program), ": ", 2) == 0)
+        message += strlen(program) + 2;
     if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);
     if (end->signal != 0)

@@ -54,6 +54,7 @@ export const t = words(
         'controller-changed': 'Disks get another controller ({key}). The guest needs its driver to boot.',
         'device-ignored': 'Devices are not imported ({key}).',
         'disk-is-shared': 'Other machines share disks ({key}). The new VM gets copies of its own.',
+        'disk-is-smaller': 'Disks are smaller than the OVF file declares ({key}). Grow them after the import.',
         'efi-state-lost':
             'The boot entries of UEFI are not imported. You may have to choose the boot file once.',
         'guest-is-running': 'The machine is running or suspended. Shut it down on its host first.',
@@ -117,6 +118,7 @@ export const t = words(
             '디스크 {key}의 컨트롤러가 바뀝니다. 부팅하려면 게스트에 해당 드라이버가 있어야 합니다.',
         'device-ignored': '장치 {key}은(는) 가져오지 않습니다.',
         'disk-is-shared': '디스크 {key}은(는) 다른 머신과 공유됩니다. 새 VM은 별도의 사본을 받습니다.',
+        'disk-is-smaller': '디스크 {key}이(가) OVF 파일에 적힌 크기보다 작습니다. 가져온 뒤 늘리세요.',
         'efi-state-lost': 'UEFI 부팅 항목은 가져오지 않습니다. 부팅 파일을 한 번 선택해야 할 수 있습니다.',
         'guest-is-running': '머신이 실행 중이거나 일시 중단되었습니다. 먼저 호스트에서 종료하세요.',
         'nvme-unsupported':
