@@ -263,6 +263,17 @@ static void the_domain_has_the_paths_of_the_target(void **state)
     assert_int_equal(compute_move_xml("nonsense", NULL, 0, &arena, &out, NULL), ATL_E_INTERNAL);
 }
 
+static void a_saved_domain_gets_the_sockets_of_this_node(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char xml[] = "<source file='/srv/qemu/100/a.raw'/><nvram>/run/a/qemu/100/efivars.fd</nvram>"
+                              "<graphics socket='/run/a/qemu/100/vnc.sock'/>";
+    assert_string_equal(compute_move_xml_set_run_dir(xml, "/run/b/qemu/100", &arena),
+                        "<source file='/srv/qemu/100/a.raw'/><nvram>/run/b/qemu/100/efivars.fd</nvram>"
+                        "<graphics socket='/run/b/qemu/100/vnc.sock'/>");
+}
+
 static void the_bases_of_linked_clones_are_removed(void **state)
 {
     (void)state;
@@ -363,6 +374,7 @@ int main(void)
         cmocka_unit_test(a_moved_volume_has_its_new_name_everywhere),
         cmocka_unit_test(the_tree_decides_once),
         cmocka_unit_test(the_domain_has_the_paths_of_the_target),
+        cmocka_unit_test(a_saved_domain_gets_the_sockets_of_this_node),
         cmocka_unit_test(the_bases_of_linked_clones_are_removed),
         cmocka_unit_test(own_arguments_of_a_guest_stay),
         cmocka_unit_test(a_busy_guest_gets_more_downtime),

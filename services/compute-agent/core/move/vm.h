@@ -148,6 +148,9 @@ ATL_MUST_CHECK enum atl_code compute_move_xml(const char *xml, const struct comp
                                               size_t count, struct atl_arena *arena, struct atl_buf *out,
                                               struct atl_error *err);
 
+/* Moves the sockets of a domain that another node has saved into run_dir, which ends with /qemu/VMID. */
+const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena);
+
 /* Removes the backing chains from a domain, so that libvirt reads them from the images. In the arena. */
 char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena);
 

@@ -89,6 +89,27 @@ enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *
     return add_incoming(changed.data != NULL ? changed.data : "", out, err);
 }
 
+const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena)
+{
+    const char *ending = atl_arena_format(arena, "/qemu%s/", strrchr(run_dir, '/'));
+    for (const char *at = strstr(xml, ending); at != NULL; at = strstr(at + 1, ending)) {
+        const char *name = at + strlen(ending);
+        const char *begin = at;
+        if (strncmp(name + strcspn(name, "./'<"), ".sock'", strlen(".sock'")) != 0)
+            continue;
+        while (begin > xml && begin[-1] != '\'')
+            begin--;
+        const struct compute_move_text text = {
+            .from = atl_arena_strndup(arena, begin, (size_t)(name - 1 - begin)),
+            .to = escape_text(run_dir, arena),
+            .prefix = true};
+        ATL_BUF_AT_EXIT struct atl_buf changed = {0};
+        replace_values(xml, &text, 1, &changed);
+        return atl_arena_strdup(arena, changed.data);
+    }
+    return xml;
+}
+
 char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena)
 {
     static const char opening[] = "<backingStore";
