@@ -285,6 +285,23 @@ static void mark_failed_tasks(json_object *row)
         mark_failure(row, store_jobs[i]);
 }
 
+static void print_object(json_object *object, const struct atl_message *message,
+                         const struct cli_table_options *options, struct atl_buf *out);
+
+/* Prints each row as a paragraph if the table would cut a remedy. Returns whether it did. */
+static bool print_paragraphs(const struct table *table, json_object *list, struct atl_buf *out)
+{
+    if (rank_of(table->message, "remedy") == SIZE_MAX || !table->is_truncated)
+        return false;
+    for (size_t i = 0; i < json_object_array_length(list); i++) {
+        json_object *row = json_object_array_get_idx(list, i);
+        atl_buf_text(out, i > 0 ? "\n" : "");
+        if (json_object_is_type(row, json_type_object))
+            print_object(row, table->message, table->options, out);
+    }
+    return true;
+}
+
 static void print_list(json_object *list, const struct atl_message *message,
                        const struct cli_table_options *options, struct atl_buf *out)
 {
@@ -311,6 +328,8 @@ static void print_list(json_object *list, const struct atl_message *message,
         return;
     qsort(table.columns, table.count, sizeof table.columns[0], by_rank);
     fit_columns(&table, options->width);
+    if (print_paragraphs(&table, list, out))
+        return;
     if (!options->has_no_header)
         print_row(&table, NULL, out);
     for (size_t i = 0; i < rows; i++)

@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "atoll/access/v1/access.atl.h"
+#include "atoll/ceph/v1/cluster.atl.h"
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/node/v1/node.atl.h"
@@ -355,6 +356,14 @@ static void long_values_of_objects_are_wrapped(void **state)
     assert_string_equal(text, "a  one two three\n   four five six\nb  1\n");
 }
 
+static void a_remedy_is_never_truncated(void **state)
+{
+    char *text ATL_FREE_AT_EXIT =
+        table(*state, &atl_rpc_ceph_v1_Cluster_GetHealth,
+              "[{\"summary\":\"full\",\"remedy\":\"Add a disk, or delete some data.\"}]", 30);
+    assert_string_equal(text, "summary  full\nremedy   Add a disk, or delete\n         some data.\n");
+}
+
 static void escapes_in_names_do_not_reach_the_terminal(void **state)
 {
     struct fixture *f = *state;
@@ -605,6 +614,7 @@ int main(void)
         cmocka_unit_test(a_narrow_terminal_gets_fewer_columns_and_a_note),
         cmocka_unit_test(long_texts_are_truncated_except_in_the_first_column),
         cmocka_unit_test(long_values_of_objects_are_wrapped),
+        cmocka_unit_test(a_remedy_is_never_truncated),
         cmocka_unit_test(escapes_in_names_do_not_reach_the_terminal),
         cmocka_unit_test(numbers_are_shown_as_people_read_them),
         cmocka_unit_test(lists_of_files_omit_their_content),
