@@ -255,10 +255,12 @@ def live_at_random(world: World, kind: str, seed: int) -> None:
             print(planned.operation, "(kill)" if planned.fault else "", flush=True)
             life = take_step(world, life, planned._replace(fault="kill" if planned.fault else ""))
     remove_guests(world)
+    print(f"{world.kills} tasks were killed", flush=True)
 
 
 def run_random(storages: LabStorages, vms: LabVms, seed: int) -> None:
     live_at_random(vms, storages.kind, seed)
+    assert vms.kills > 0 or storages.kind in WITH_LUN, "the life has reached no crash point; choose another seed"
     if LIVES[storages.kind].container:
         live_at_random(LabContainers(storages), storages.kind, seed + 1)
 

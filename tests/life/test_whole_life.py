@@ -64,6 +64,7 @@ def outcomes(step: Step, planned: Planned) -> list[Life]:
             return [step.life]
     finally:
         step.world.arm(step.life, None)
+    step.world.kills += 1
     models = [step.life, step.expected or step.life]
     if planned.fault == "power cut":  # before or while the node cleans up
         cut_power(step.world, step.life)

@@ -30,6 +30,7 @@ class World:
     def __init__(self, storages: Folders) -> None:
         self.storages = storages
         self.testbed, self.pool, self.is_shared = storages.testbed, storages.pool, storages.is_shared
+        self.kills = 0  # tasks that a crash point has interrupted
         self.has_files = all(map(storages.has_files, STORAGES))
 
     def name(self, node: int) -> str:
