@@ -97,6 +97,8 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
     const Atoll__Storage__V1__CheckReply *check = (const Atoll__Storage__V1__CheckReply *)reply->output;
     if (!check->exists)
         (void)atl_fail(&error, ATL_E_ABSENT, call->field, "storage '%s' does not exist", call->storage);
+    else if (check->reason != NULL && strncmp(check->reason, "storage '", strlen("storage '")) == 0)
+        (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
     else if (check->reason != NULL)
         (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
     else if (check->has_takes_content && !check->takes_content)

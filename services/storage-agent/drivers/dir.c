@@ -151,7 +151,7 @@ enum atl_code dir_create_folders(const struct storage_definition *storage, struc
                         storage->path);
     ATL_CLOSE_AT_EXIT int root = -1;
     enum atl_code code = ATL_OK;
-    if (storage->mountpoint != NULL && storage->create_base)
+    if (storage->mountpoint != NULL && storage->create_base) /* create no folders below a missing mount */
         code = check_mountpoint(storage, err);
     if (code == ATL_OK && storage->path != NULL && storage->create_base &&
         !files_exists(AT_FDCWD, storage->path))
