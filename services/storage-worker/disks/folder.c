@@ -170,12 +170,18 @@ static long find_process(const char *path)
     return pid;
 }
 
+/* A reader, such as a status request, can keep the folder busy for a moment. */
 static enum atl_code unmount_folder(struct worker_disks *disks, const char *path, struct atl_error *err)
 {
-    const enum atl_code code = WORKER_DISKS_RUN(disks, err, "mount", "umount", path);
-    const long pid = code != ATL_OK ? find_process(path) : 0;
+    struct atl_wait wait = atl_wait_begin(3 * ATL_SECOND, 200 * ATL_MS);
+    struct atl_error cause = {0};
+    do {
+        if (WORKER_DISKS_RUN(disks, &cause, "mount", "umount", path) == ATL_OK)
+            return ATL_OK;
+    } while (atl_wait_pause(&wait));
+    const long pid = find_process(path);
     if (pid == 0)
-        return code;
+        return atl_fail(err, cause.code, NULL, "%s", cause.text);
     return atl_fail(
         err, ATL_E_CONFLICT, NULL, "cannot unmount '%s': process %ld (%s) uses it", path, pid,
         worker_read_attribute(disks->call, atl_arena_format(disks->arena, "/proc/%ld", pid), "comm"));
