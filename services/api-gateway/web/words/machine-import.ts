@@ -54,7 +54,8 @@ export const t = words(
         'controller-changed': 'Disks get another controller ({key}). The guest needs its driver to boot.',
         'device-ignored': 'Devices are not imported ({key}).',
         'disk-is-shared': 'Other machines share disks ({key}). The new VM gets copies of its own.',
-        'disk-is-smaller': 'Disks are smaller than the OVF file declares ({key}). Grow them after the import.',
+        'disk-is-smaller':
+            'Disks are smaller than the OVF file declares ({key}). Grow them after the import.',
         'efi-state-lost':
             'The boot entries of UEFI are not imported. You may have to choose the boot file once.',
         'guest-is-running': 'The machine is running or suspended. Shut it down on its host first.',
