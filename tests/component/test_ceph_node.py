@@ -101,6 +101,19 @@ class CephNode(unittest.TestCase):
         env.rest.delete("/storage/vms")
         self.assertEqual((storages(), own_pools()), ({}, set()))
 
+    def test_3_pools_of_one_name(self) -> None:
+        upids = [env.rest.post(env.path("ceph/pool"), name="twin", add_storages=1, **SMALL) for _ in range(2)]
+        errors = []
+        for upid in upids:
+            try:
+                env.rest.wait(upid)
+            except TaskError as error:
+                errors.append(str(error))
+        self.assertRegex("\n".join(errors), r"\A.*pool 'twin' already exists.*\Z")
+        self.assertEqual((set(storages()), own_pools()), ({"twin"}, {"twin"}))
+        do("delete", "pool/twin", remove_storages=1)
+        self.assertEqual((storages(), own_pools()), ({}, set()))
+
     def test_3_pools_that_cannot_work(self) -> None:
         with self.assertRaisesRegex(TaskError, "Ceph refuses"):
             do("post", "pool", name="wide", pg_num=1024, **{"erasure-coding": "k=4,m=2"})

@@ -288,10 +288,14 @@ static void mark_failed_tasks(json_object *row)
 static void print_object(json_object *object, const struct atl_message *message,
                          const struct cli_table_options *options, struct atl_buf *out);
 
-/* Prints each row as a paragraph if the table would cut a remedy. Returns whether it did. */
+/* Prints each row as a paragraph if the table would cut or hide a remedy. Returns whether it did. */
 static bool print_paragraphs(const struct table *table, json_object *list, struct atl_buf *out)
 {
-    if (rank_of(table->message, "remedy") == SIZE_MAX || !table->is_truncated)
+    const size_t rank = rank_of(table->message, "remedy");
+    bool is_cut = table->is_truncated;
+    for (size_t i = table->count; i < table->count + table->hidden; i++)
+        is_cut = is_cut || table->columns[i].rank == rank;
+    if (rank == SIZE_MAX || !is_cut)
         return false;
     for (size_t i = 0; i < json_object_array_length(list); i++) {
         json_object *row = json_object_array_get_idx(list, i);

@@ -362,6 +362,9 @@ static void a_remedy_is_never_truncated(void **state)
         table(*state, &atl_rpc_ceph_v1_Cluster_GetHealth,
               "[{\"summary\":\"full\",\"remedy\":\"Add a disk, or delete some data.\"}]", 30);
     assert_string_equal(text, "summary  full\nremedy   Add a disk, or delete\n         some data.\n");
+    char *narrow ATL_FREE_AT_EXIT = table(*state, &atl_rpc_ceph_v1_Cluster_GetHealth,
+                                          "[{\"summary\":\"nearly full disks\",\"remedy\":\"Delete.\"}]", 20);
+    assert_non_null(strstr(narrow, "Delete."));
 }
 
 static void escapes_in_names_do_not_reach_the_terminal(void **state)

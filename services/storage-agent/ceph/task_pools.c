@@ -70,9 +70,9 @@ static enum atl_code add_pool_storage(struct storage_ceph_op *op,
     if (code != ATL_OK)
         return code;
     settings.keyring = answer->output;
-    settings.pool =
-        in->erasure_coding != NULL ? atl_arena_format(op->arena, "%s-metadata", in->name) : in->name;
-    settings.data_pool = in->erasure_coding != NULL ? atl_arena_format(op->arena, "%s-data", in->name) : NULL;
+    const struct storage_ceph_pool_names names = storage_ceph_name_pools(in, op->arena);
+    settings.pool = names.metadata;
+    settings.data_pool = in->erasure_coding != NULL ? names.data : NULL;
     pb_storage_config_set_username(&settings, GUEST_USER);
     pb_storage_config_set_content(&settings, "images,rootdir");
     pb_storage_config_set_krbd(&settings, false);
@@ -85,12 +85,11 @@ static void warn_about_risk(struct storage_ceph_op *op, const Atoll__Ceph__V1__P
         atl_task_warn(op->task, "the pool accepts writes with one copy; the failure of that disk loses them");
 }
 
-static void warn_about_shortage(struct storage_ceph_op *op, const char *name, const char *ending)
+static void warn_about_shortage(struct storage_ceph_op *op, const char *name)
 {
-    const char *text =
-        storage_ceph_learn(&op->ceph, CEPH_FOR_SHORTAGE, NULL) == ATL_OK
-            ? storage_ceph_pool_shortage(op->facts, atl_arena_format(op->arena, "%s%s", name, ending))
-            : NULL;
+    const char *text = storage_ceph_learn(&op->ceph, CEPH_FOR_SHORTAGE, NULL) == ATL_OK
+                           ? storage_ceph_pool_shortage(op->facts, name)
+                           : NULL;
     if (text != NULL)
         atl_task_warn(op->task, "%s", text);
 }
@@ -98,6 +97,7 @@ static void warn_about_shortage(struct storage_ceph_op *op, const char *name, co
 enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
                                     bool resumes, struct atl_error *err)
 {
+    const struct storage_ceph_pool_names names = storage_ceph_name_pools(in, op->arena);
     struct storage_ceph_script script = {.arena = op->arena};
     struct storage_ceph_script undo = {.arena = op->arena};
     enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
@@ -108,21 +108,24 @@ enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Cep
     if (!resumes)
         storage_ceph_plan_pool_undo(op->facts, in, &undo);
     if (in->erasure_coding != NULL)
-        atl_task_log(op->task, "creating the pools '%s-data' and '%s-metadata'", in->name, in->name);
+        atl_task_log(op->task, "creating the pools '%s' and '%s'", names.data, names.metadata);
     else
         atl_task_log(op->task, "creating pool '%s'", in->name);
     code = do_or_undo(op, &script, &undo, err);
     if (code == ATL_OK)
-        warn_about_shortage(op, in->name, in->erasure_coding != NULL ? "-data" : "");
+        warn_about_shortage(op, names.data);
     if (code != ATL_OK || (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL))
         return code;
     return add_pool_storage(op, in, err);
 }
 
+/* Without the lock, the clean-up after a failure could delete the pool that another task has just created. */
 enum atl_code storage_ceph_create_pool(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__CreatePoolRequest *in = op->input;
-    const enum atl_code code = storage_ceph_add_pool(op, in, false, err);
+    enum atl_code code = storage_ceph_lock(op, err);
+    if (code == ATL_OK)
+        code = storage_ceph_add_pool(op, in, false, err);
     if (code == ATL_OK)
         warn_about_risk(op, in->settings);
     return code;
@@ -141,7 +144,7 @@ enum atl_code storage_ceph_update_pool(struct storage_ceph_op *op, struct atl_er
     code = storage_ceph_do_all(op, &script, err);
     if (code == ATL_OK && in->settings != NULL &&
         (in->settings->has_size || in->settings->has_min_size || in->settings->crush_rule != NULL))
-        warn_about_shortage(op, in->name, "");
+        warn_about_shortage(op, in->name);
     return code;
 }
 

@@ -36,18 +36,26 @@ static enum atl_code list_volumes(struct worker_node *node, const char *id, stru
     return code;
 }
 
+/* Returns the volume group that has this disk as a physical volume, or NULL. */
+static const Atoll__Disk__V1__Group *find_group(const struct worker_disks *disks,
+                                                const Atoll__Disk__V1__Disk *disk)
+{
+    for (size_t i = 0; disk != NULL && i < disks->groups->n_children; i++) {
+        const Atoll__Disk__V1__Group *group = disks->groups->children[i];
+        for (size_t k = 0; k < group->n_children; k++)
+            if (worker_disks_at(disks, group->children[k]->name) == disk)
+                return group;
+    }
+    return NULL;
+}
+
 /* --- new OSDs --- */
 
 /* True if the disk already has a volume group of ceph-volume, in which the OSD can get a volume. */
 static bool is_shared(const struct worker_node *node, const char *path)
 {
-    const Atoll__Disk__V1__Disk *disk = worker_disks_at(&node->disks, path);
-    const Atoll__Disk__V1__Groups *groups = node->disks.groups;
-    for (size_t i = 0; disk != NULL && i < groups->n_children; i++)
-        if (strncmp(groups->children[i]->name, "ceph-", strlen("ceph-")) == 0 &&
-            worker_disks_at(&node->disks, groups->children[i]->children[0]->name) == disk)
-            return true;
-    return false;
+    const Atoll__Disk__V1__Group *group = find_group(&node->disks, worker_disks_at(&node->disks, path));
+    return group != NULL && strncmp(group->name, "ceph-", strlen("ceph-")) == 0;
 }
 
 enum atl_code worker_node_check_osd(struct worker_node *node, struct atl_error *err)
@@ -160,17 +168,6 @@ enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error 
 
 /* --- existing OSDs --- */
 
-static bool has_logical_volumes(const struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk)
-{
-    for (size_t i = 0; i < disks->groups->n_children; i++) {
-        const Atoll__Disk__V1__Group *group = disks->groups->children[i];
-        for (size_t k = 0; group->lvcount > 0 && k < group->n_children; k++)
-            if (worker_disks_at(disks, group->children[k]->name) == disk)
-                return true;
-    }
-    return false;
-}
-
 /* ceph-volume can leave the label of LVM on a disk after it has removed the last volume. */
 static enum atl_code wipe_emptied_disks(struct worker_node *node, struct atl_error *err)
 {
@@ -179,8 +176,9 @@ static enum atl_code wipe_emptied_disks(struct worker_node *node, struct atl_err
     pb_disk_job_set_wipes(disks->job, true);
     for (size_t i = 0; code == ATL_OK && i < node->report->n_volumes; i++) {
         const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, node->report->volumes[i]->device);
+        const Atoll__Disk__V1__Group *group = find_group(disks, disk);
         if (disk != NULL && disk->used != NULL && strcmp(disk->used, "LVM") == 0 &&
-            !has_logical_volumes(disks, disk))
+            (group == NULL || group->lvcount == 0))
             worker_disks_note(disks, disk->devpath, 0);
     }
     return code != ATL_OK ? code : worker_disks_wipe_noted(disks, err);

@@ -170,7 +170,7 @@ static long find_process(const char *path)
     return pid;
 }
 
-/* A reader, such as a status request, can keep the folder busy for a moment. */
+/* The folder can be busy for a moment although no process has a file open in it. */
 static enum atl_code unmount_folder(struct worker_disks *disks, const char *path, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_begin(3 * ATL_SECOND, 200 * ATL_MS);

@@ -193,9 +193,12 @@ void worker_disks_note(struct worker_disks *disks, const char *path, size_t part
             are_others_blank &&
             (other == device || (other->used != NULL && strstr(other->used, "Solaris reserved") != NULL));
     }
-    if (device != NULL)
-        pb_disk_report_add_disks(disks->report, disks->arena, NULL,
-                                 whole != NULL && count <= partitions && are_others_blank ? whole : device);
+    Atoll__Disk__V1__Disk *noted = whole != NULL && count <= partitions && are_others_blank ? whole : device;
+    for (size_t i = 0; i < disks->report->n_disks; i++)
+        if (disks->report->disks[i] == noted)
+            return;
+    if (noted != NULL)
+        pb_disk_report_add_disks(disks->report, disks->arena, NULL, noted);
 }
 
 enum atl_code worker_disks_wipe_noted(struct worker_disks *disks, struct atl_error *err)

@@ -74,19 +74,19 @@ static void delete_pool(struct storage_ceph_script *script, const char *name)
 
 /* --- new pools --- */
 
-struct names {
-    const char *metadata; /* without erasure coding, the same as `data` */
-    const char *data;     /* also the name of its rule */
-    const char *profile;
-};
+static struct storage_ceph_pool_names coded_names(const char *name, struct atl_arena *arena)
+{
+    return (struct storage_ceph_pool_names){atl_arena_format(arena, "%s-metadata", name),
+                                            atl_arena_format(arena, "%s-data", name),
+                                            atl_arena_format(arena, "pve_ec_%s", name)};
+}
 
-static struct names names_of(const Atoll__Ceph__V1__CreatePoolRequest *request, struct atl_arena *arena)
+struct storage_ceph_pool_names storage_ceph_name_pools(const Atoll__Ceph__V1__CreatePoolRequest *request,
+                                                       struct atl_arena *arena)
 {
     if (request->erasure_coding == NULL)
-        return (struct names){request->name, request->name, NULL};
-    return (struct names){atl_arena_format(arena, "%s-metadata", request->name),
-                          atl_arena_format(arena, "%s-data", request->name),
-                          atl_arena_format(arena, "pve_ec_%s", request->name)};
+        return (struct storage_ceph_pool_names){request->name, request->name, NULL};
+    return coded_names(request->name, arena);
 }
 
 static uint32_t default_of(const struct storage_ceph_facts *facts, const char *name, uint32_t otherwise)
@@ -152,7 +152,7 @@ enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
 {
     const Atoll__Ceph__V1__ErasureCoding *coding = request->erasure_coding;
     Atoll__Ceph__V1__PoolSettings settings = with_defaults(facts, request->settings);
-    const struct names names = names_of(request, facts->arena);
+    const struct storage_ceph_pool_names names = storage_ceph_name_pools(request, facts->arena);
     const char *const pools[] = {names.metadata, names.data};
     for (size_t i = 0; !resumes && i < ATL_COUNT(pools); i++)
         if (storage_ceph_find_pool(facts, pools[i]) != NULL)
@@ -175,7 +175,7 @@ void storage_ceph_plan_pool_undo(const struct storage_ceph_facts *facts,
                                  const Atoll__Ceph__V1__CreatePoolRequest *request,
                                  struct storage_ceph_script *script)
 {
-    const struct names names = names_of(request, facts->arena);
+    const struct storage_ceph_pool_names names = storage_ceph_name_pools(request, facts->arena);
     delete_pool(script, names.data);
     if (request->erasure_coding == NULL)
         return;
@@ -191,12 +191,12 @@ void storage_ceph_plan_pool_undo(const struct storage_ceph_facts *facts,
 static enum atl_code fail_absent(const struct storage_ceph_facts *facts, const char *name,
                                  struct atl_error *err)
 {
-    const char *data = atl_arena_format(facts->arena, "%s-data", name);
-    if (storage_ceph_find_pool(facts, data) == NULL)
+    const struct storage_ceph_pool_names coded = coded_names(name, facts->arena);
+    if (storage_ceph_find_pool(facts, coded.data) == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", name);
     return atl_fail(err, ATL_E_ABSENT, NULL,
-                    "pool '%s' does not exist; with erasure coding, the pools are '%s' and '%s-metadata'",
-                    name, data, name);
+                    "pool '%s' does not exist; with erasure coding, the pools are '%s' and '%s'", name,
+                    coded.data, coded.metadata);
 }
 
 /* Forms send all settings. A new size keeps min_size where it can. */

@@ -7,6 +7,14 @@
 
 #define CEPH_FOR_POOL_COMMANDS (CEPH_TOPIC(STATUS) | CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(RULES))
 
+struct storage_ceph_pool_names {
+    char *metadata; /* without erasure coding, the same as `data` */
+    char *data;     /* also the name of its rule */
+    char *profile;  /* NULL without erasure coding */
+};
+
+struct storage_ceph_pool_names storage_ceph_name_pools(const Atoll__Ceph__V1__CreatePoolRequest *request,
+                                                       struct atl_arena *arena);
 /* The commands may be repeated. Errors: ATL_E_INVALID; ATL_E_EXISTS, unless `resumes` is set. */
 ATL_MUST_CHECK enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
                                                     const Atoll__Ceph__V1__CreatePoolRequest *request,
