@@ -1,4 +1,5 @@
 """The lab: QEMU machines on a common network, each with a kernel, systemd and Atoll installed from its package."""
+import fcntl
 import json
 import os
 import secrets
@@ -105,16 +106,21 @@ class Lab:
             raise MachineError("a lab is already running; stop it with tests/lab down")
         if not self.persistent:
             cleanup.clean_up_on_sigterm(self.down)
-        self.state = {"machines": count, "port": free_port(), "tokens": {}, "password": secrets.token_urlsafe(15),
+        self.state = {"machines": count, "port": 0, "tokens": {}, "password": secrets.token_urlsafe(15),
                       "release": self.release}
         if slow_clocks:
             self.state["clock"] = (time.time(), self.SLOW_CLOCK)
         self.save()
-        self.prepare()
-        log(f"lab: booting {count} machines")
-        for machine in self.machines():
-            machine.create(self.share, self.SPARE_DISKS)
-            machine.power_on()
+        os.makedirs(os.path.join(TOP, "build"), exist_ok=True)
+        with open(os.path.join(TOP, "build", f"lab-{self.release}.lock"), "w", encoding="utf-8") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # labs share the packages, the image and the range of ports
+            self.prepare()
+            self.state["port"] = free_port()
+            self.save()
+            log(f"lab: booting {count} machines")
+            for machine in self.machines():
+                machine.create(self.share, self.SPARE_DISKS)
+                machine.power_on()
         with ThreadPoolExecutor(max_workers=2) as pool:
             list(pool.map(lambda machine: self.set_up(machine, log), self.machines()))
         for machine in self.machines():
