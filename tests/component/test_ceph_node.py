@@ -108,8 +108,8 @@ class CephNode(unittest.TestCase):
             try:
                 env.rest.wait(upid)
             except TaskError as error:
-                errors.append(str(error))
-        self.assertRegex("\n".join(errors), r"\A.*pool 'twin' already exists.*\Z")
+                errors.append(str(error).splitlines()[0])
+        self.assertEqual(errors, ["pool 'twin' already exists"])
         self.assertEqual((set(storages()), own_pools()), ({"twin"}, {"twin"}))
         do("delete", "pool/twin", remove_storages=1)
         self.assertEqual((storages(), own_pools()), ({}, set()))
