@@ -64,7 +64,7 @@ class Lab:
     def machines(self) -> list[Machine]:
         image = lab_image.folder_of(self.IMAGE, self.release)
         # A virtual processor spins while it waits for one that the host does not run.
-        cpus = 2 if 2 * self.state["machines"] <= (os.cpu_count() or 2) else 1
+        cpus = 2 if 2 * self.state["machines"] <= len(os.sched_getaffinity(0)) else 1
         return [Machine(self.folder, i, self.state["port"], image, self.MEMORY_MIB, cpus, self.state.get("clock"))
                 for i in range(1, self.state["machines"] + 1)]
 
