@@ -288,22 +288,26 @@ static void mark_failed_tasks(json_object *row)
 static void print_object(json_object *object, const struct atl_message *message,
                          const struct cli_table_options *options, struct atl_buf *out);
 
-/* Prints each row as a paragraph if the table would cut or hide a remedy. Returns whether it did. */
-static bool print_paragraphs(const struct table *table, json_object *list, struct atl_buf *out)
+/* Returns whether the table would truncate or hide a remedy. */
+static bool cuts_remedy(const struct table *table)
 {
     const size_t rank = rank_of(table->message, "remedy");
-    bool is_cut = table->is_truncated;
-    for (size_t i = table->count; i < table->count + table->hidden; i++)
-        is_cut = is_cut || table->columns[i].rank == rank;
-    if (rank == SIZE_MAX || !is_cut)
+    if (rank == SIZE_MAX)
         return false;
+    for (size_t i = table->count; i < table->count + table->hidden; i++)
+        if (table->columns[i].rank == rank)
+            return true;
+    return table->is_truncated;
+}
+
+static void print_paragraphs(const struct table *table, json_object *list, struct atl_buf *out)
+{
     for (size_t i = 0; i < json_object_array_length(list); i++) {
         json_object *row = json_object_array_get_idx(list, i);
         atl_buf_text(out, i > 0 ? "\n" : "");
         if (json_object_is_type(row, json_type_object))
             print_object(row, table->message, table->options, out);
     }
-    return true;
 }
 
 static void print_list(json_object *list, const struct atl_message *message,
@@ -332,8 +336,10 @@ static void print_list(json_object *list, const struct atl_message *message,
         return;
     qsort(table.columns, table.count, sizeof table.columns[0], by_rank);
     fit_columns(&table, options->width);
-    if (print_paragraphs(&table, list, out))
+    if (cuts_remedy(&table)) {
+        print_paragraphs(&table, list, out);
         return;
+    }
     if (!options->has_no_header)
         print_row(&table, NULL, out);
     for (size_t i = 0; i < rows; i++)
