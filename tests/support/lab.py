@@ -15,6 +15,7 @@ from .deploy import cleanup, envfile, guests
 from .lab_machine import Machine, MachineError, free_port, packages
 from .paths import TOP
 from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
+from .testbed import slot_lock
 from .wait import wait_until
 
 DEFAULT_BUILD = os.path.join(TOP, "build", "release")
@@ -113,8 +114,9 @@ class Lab:
         self.save()
         os.makedirs(os.path.join(TOP, "build"), exist_ok=True)
         with open(os.path.join(TOP, "build", f"lab-{self.release}.lock"), "w", encoding="utf-8") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)  # labs share the packages, the image and the range of ports
+            fcntl.flock(lock, fcntl.LOCK_EX)  # labs of one release share the packages and the image
             self.prepare()
+        with slot_lock():  # until the machines listen on their ports
             self.state["port"] = free_port()
             self.save()
             log(f"lab: booting {count} machines")
