@@ -104,8 +104,10 @@ static struct folder *find_folder(const char *path)
 
 static uint64_t hash_settings(const struct storage_definition *storage)
 {
-    const uint32_t numbers[] = {storage->contents, storage->create_base, storage->create_subdirs};
-    uint64_t hash = atl_fnv64_text(atl_fnv64(ATL_FNV64_INIT, numbers, sizeof numbers), storage->id);
+    uint64_t hash = atl_fnv64(ATL_FNV64_INIT, &storage->contents, sizeof storage->contents);
+    hash = atl_fnv64(hash, &storage->create_base, sizeof storage->create_base);
+    hash = atl_fnv64(hash, &storage->create_subdirs, sizeof storage->create_subdirs);
+    hash = atl_fnv64_text(hash, storage->id);
     for (size_t i = 0; i < STORAGE_CONTENTS; i++)
         hash = atl_fnv64_text(hash, storage->dirs[i]);
     return atl_fnv64_text(hash, storage->mountpoint);
