@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from . import debian, lab_image, manual
 from .cli import set_password_args
 from .deploy import cleanup, envfile, guests
+from .host_lock import host_lock
 from .lab_machine import Machine, MachineError, free_port, packages
 from .paths import TOP
 from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
-from .testbed import slot_lock
 from .wait import wait_until
 
 DEFAULT_BUILD = os.path.join(TOP, "build", "release")
@@ -116,7 +116,7 @@ class Lab:
         with open(os.path.join(TOP, "build", f"lab-{self.release}.lock"), "w", encoding="utf-8") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # labs of one release share the packages and the image
             self.prepare()
-        with slot_lock():  # until the machines listen on their ports
+        with host_lock():  # until the machines listen on their ports
             self.state["port"] = free_port()
             self.save()
             log(f"lab: booting {count} machines")

@@ -1,6 +1,5 @@
 """The testbed: several complete nodes on one machine, in separate namespaces that a switch connects."""
 import contextlib
-import fcntl
 import glob
 import json
 import os
@@ -10,12 +9,12 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from typing import Any
 
 from .cli import atoll_command, set_password_args
 from .commands import run
 from .deploy import Node, NodeError, certs, cleanup, envfile, guests, new_password
+from .host_lock import host_lock
 from .namespaces import Switch
 from .paths import BUILD, LIBVIRT_CACHE, TOP
 from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
@@ -35,17 +34,6 @@ def first_free_slot() -> int:
     """Returns a number for links and networks that no other testbed uses."""
     taken = {int(link[2:link.index("n")]) for link in cleanup.links() if re.fullmatch(r"tb\d+n\d+", link)}
     return next(slot for slot in range(16) if slot not in taken)
-
-
-@contextlib.contextmanager
-def slot_lock() -> Iterator[None]:
-    """A machine-wide lock. Hold it from the search for a free slot until the slot's links exist."""
-    folder = os.open("/run", os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        fcntl.flock(folder, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(folder)
 
 
 class Testbed:
@@ -155,7 +143,7 @@ class Testbed:
         os.makedirs(LIBVIRT_CACHE, exist_ok=True)
         if not self.persistent:
             cleanup.clean_up_on_sigterm(self.down)
-        with slot_lock():
+        with host_lock():
             self.state = {"nodes": count, "slot": first_free_slot(), "tokens": {}, "cacert": {}, "cuts": [],
                           "environment": {"ASAN_OPTIONS": "detect_leaks=0"}}
             self.save()
