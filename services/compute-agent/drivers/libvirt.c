@@ -45,6 +45,7 @@ static void init_library(void)
 
 void compute_libvirt_preload(void)
 {
+    /* cppcheck-suppress leakReturnValNotUsed ; the library stays loaded until the process ends */
     if (dlopen(LIBVIRT_QEMU, RTLD_LAZY) != NULL) /* it needs LIBVIRT */
         init_library();
 }

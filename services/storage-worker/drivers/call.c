@@ -154,6 +154,7 @@ int worker_try_lock(const char *path)
     ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &st) != 0 || st.st_nlink == 0)
         return -1;
+    /* cppcheck-suppress resourceLeak ; the function returns the descriptor */
     return ATL_STEAL_FD(fd);
 }
 
