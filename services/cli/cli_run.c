@@ -13,11 +13,20 @@
 #include "core/cli_children.h"
 #include "core/cli_link.h"
 
-int cli_report_error(const struct atl_error *err, const struct atl_errors *errors)
+static void print_error(const struct atl_error *err, const struct atl_errors *errors)
 {
+    if (errors->count == 1 && strcmp(errors->items[0].text, err->text) == 0) {
+        (void)fprintf(stderr, "atoll: %s: %s\n", errors->items[0].field, err->text);
+        return;
+    }
     (void)fprintf(stderr, "atoll: %s\n", err->text);
     for (size_t i = 0; i < errors->count; i++)
         (void)fprintf(stderr, "  %s: %s\n", errors->items[i].field, errors->items[i].text);
+}
+
+int cli_report_error(const struct atl_error *err, const struct atl_errors *errors)
+{
+    print_error(err, errors);
     const char *hint = cli_error_hint(err, errors);
     if (hint != NULL)
         (void)fprintf(stderr, "atoll: hint: %s\n", hint);
