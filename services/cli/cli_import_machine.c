@@ -98,7 +98,7 @@ enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transpo
     if (code != ATL_OK)
         return code;
     ATL_JSON_AT_EXIT json_object *metadata = json_tokener_parse(json.data);
-    for (const char **warning = cli_machine_warnings(metadata, arena); *warning != NULL; warning++)
+    for (const char **warning = cli_machine_warnings(args, metadata, arena); *warning != NULL; warning++)
         cli_warn(*warning);
     return cli_machine_add_params(args, metadata, arena, err);
 }

@@ -100,6 +100,7 @@ class Packages(ImportCase):
         done = self.qm("import", "100", volume, "--storage", "local", "--bridge", "vmbr0", "--memory=64", "--delete=scsi1")
         self.assertEqual(done.returncode, 0, done)
         self.assertIn("scsi0: the disk gets another controller", done.stderr)
+        self.assertNotIn("scsi1", done.stderr)
         self.assertRegex(self.config()["net0"], "^vmxnet3=.*,bridge=vmbr0")
         self.assertEqual((self.config()["memory"], "scsi1" in self.config()), ("64", False))
         self.do("qemu", 100, "snapshot", snapname="first")
@@ -167,6 +168,12 @@ class Packages(ImportCase):
             with self.assertRaisesRegex(error, cause):
                 self.rest.wait(self.create(f"{self.put('bad.ova', archive(content))}/{DISK}"))
             self.assert_nothing_is_left()
+
+    def test_qm_prints_the_cause_of_a_refusal_once(self) -> None:
+        members = {"app.ovf": OVF.encode(), DISK: to_vmdk(SYSTEM), "app.mf": manifest({DISK: b""})}
+        done = self.qm("import", "100", self.put("bad.ova", archive(members)), "--storage", "local", "--bridge", "vmbr0")
+        self.assertRegex(done.stderr, f"(?m)^atoll: scsi0: local:import/bad.ova: '{DISK}' is damaged")
+        self.assertEqual((done.returncode, done.stderr.count("is damaged")), (2, 1), done)
 
     def test_the_task_checks_a_large_disk(self) -> None:
         self.put("app_disk1.vmdk", to_vmdk(SYSTEM, "monolithicSparse"))

@@ -121,18 +121,21 @@ enum atl_code cli_machine_add_params(struct cli_args *args, json_object *metadat
     return code;
 }
 
-const char **cli_machine_warnings(json_object *metadata, struct atl_arena *arena)
+const char **cli_machine_warnings(struct cli_args *args, json_object *metadata, struct atl_arena *arena)
 {
+    const struct machine_op op = {args, arena, NULL};
     json_object *list = json_object_object_get(metadata, "warnings");
     const size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
     const char **lines = atl_arena_array(arena, const char *, count + 1);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0, kept = 0; i < count; i++) {
         json_object *warning = json_object_array_get_idx(list, i);
         const char *key = text_of(warning, "key");
+        if (key != NULL && is_deleted(&op, key))
+            continue;
         const char *text =
             text_of(warning, "text") != NULL ? text_of(warning, "text") : text_of(warning, "type");
-        lines[i] = atl_arena_format(arena, "%s%s%s", key != NULL ? key : "", key != NULL ? ": " : "",
-                                    text != NULL ? text : "");
+        lines[kept++] = atl_arena_format(arena, "%s%s%s", key != NULL ? key : "", key != NULL ? ": " : "",
+                                         text != NULL ? text : "");
     }
     return lines;
 }

@@ -9,7 +9,7 @@
 /* Adds those that the user has neither given nor listed in --delete. Errors: ATL_E_LIMIT; ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code cli_machine_add_params(struct cli_args *args, json_object *metadata,
                                                     struct atl_arena *arena, struct atl_error *err);
-/* The list ends with NULL. */
-const char **cli_machine_warnings(json_object *metadata, struct atl_arena *arena);
+/* Leaves out the warnings about what --delete lists. The list ends with NULL. */
+const char **cli_machine_warnings(struct cli_args *args, json_object *metadata, struct atl_arena *arena);
 
 #endif
