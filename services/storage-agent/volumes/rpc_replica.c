@@ -31,16 +31,23 @@ static const struct storage_replica_driver *replicas_of(const struct storage_def
                                                         const struct storage_volume *volume)
 {
     if (stages_on_devices(storage))
-        return volume->format == STORAGE_RAW ? &storage_replica_driver_staged : NULL;
+        return &storage_replica_driver_staged;
     return storage_stream_of(storage, volume) != NULL ? &storage_replica_driver_streams
                                                       : storage_driver_find(storage->type_name)->replicas;
+}
+
+static bool can_replicate(const struct storage_definition *storage, const struct storage_volume *volume)
+{
+    if (storage->shared || replicas_of(storage, volume) == NULL)
+        return false;
+    return !stages_on_devices(storage) || volume->format == STORAGE_RAW;
 }
 
 static enum atl_code check_volume(struct storage_job *job)
 {
     const struct storage_volume *volume = &job->volume;
     const char *reason = NULL;
-    if (replicas_of(job->storage, &job->volume) == NULL || job->storage->shared)
+    if (!can_replicate(job->storage, volume))
         reason = "its storage is shared or does not support replication";
     else if (volume->content != STORAGE_IMAGES && storage_stream_of(job->storage, volume) == NULL)
         reason = "it is not a disk image";
