@@ -111,9 +111,11 @@ class Faults(unittest.TestCase):
         self.assertEqual(shell(f"dd if={path} bs=1M iflag=direct | tr -cd Z | wc -c"), str(WRITTEN_MIB << 20))
 
     def wait_for_pause(self, vmid: int) -> None:
-        status = wait_for("the pause", 400, lambda: (
-            now := do("get", f"qemu/{vmid}/status/current")).get("qmpstatus") == "io-error" and now, 3)
-        self.assertEqual(status["pause-reason"], "no space for virtio1")
+        path = f"qemu/{vmid}/status/current"
+        wait_for("the pause", 400, lambda: do("get", path).get("qmpstatus") == "io-error", 3)
+        # The status cannot name the disk while QEMU is busy.
+        wait_for("the disk's name", 60, lambda: do("get", path)["pause-reason"] != "I/O error on a disk", 3)
+        self.assertEqual(do("get", path)["pause-reason"], "no space for virtio1")
 
     def test_a_full_thin_pool_pauses_the_guest(self) -> None:
         shell("truncate -s 200M /srv/full.lvm; vgcreate tight $(losetup -f --show /srv/full.lvm)\n"
