@@ -56,6 +56,10 @@ ATL_MUST_CHECK enum atl_code compute_move_retry(struct compute_vm_task *worker, 
 #define COMPUTE_MOVE_RETRY_TIME (600 * ATL_SECOND)
 #define COMPUTE_MOVE_FOREVER    INT64_MAX
 
+/* Waits until libvirt has cleaned up after a killed QEMU, or `limit` has passed. *ret_state tells which. */
+ATL_MUST_CHECK enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns limit,
+                                                        enum compute_state *ret_state, struct atl_error *err);
+
 /* --- the dirty bitmaps of backups (vm_bitmaps.c) --- */
 
 /* On the source: copies the bitmaps that must travel, and lists them in `prepare`. limit_bytes_s 0: none. */

@@ -8,6 +8,7 @@
 #include "guest/task_volumes.h"
 #include "io/wait.h"
 #include "move/move.h"
+#include "task/wait.h"
 #include "vm/hooks.h"
 
 static void free_noted(struct compute_vm_task *worker, const char *name)
@@ -114,5 +115,18 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
         if (worker->hypervisor != NULL)
             worker->driver->close(worker->hypervisor); /* the connection may be broken */
         worker->hypervisor = NULL;
+    }
+}
+
+enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns limit,
+                                         enum compute_state *ret_state, struct atl_error *err)
+{
+    if (worker->hypervisor == NULL)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "libvirt does not answer");
+    for (struct atl_wait wait = atl_task_wait(worker->task, limit, 10 * ATL_MS);;) {
+        const enum atl_code code =
+            worker->driver->state(worker->hypervisor, worker->spec->vmid, ret_state, err);
+        if (code != ATL_OK || *ret_state == COMPUTE_STOPPED || !atl_wait_pause(&wait))
+            return code;
     }
 }

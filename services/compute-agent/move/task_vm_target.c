@@ -41,9 +41,7 @@ struct target {
     bool may_own; /* the result of the handover is unknown */
 };
 
-enum { STATE_POLLS = 50 }; /* libvirt notices an exited process within 200 ms */
-
-static const atl_ns state_poll_period = 10 * ATL_MS;
+static const atl_ns exit_noticed_within = 500 * ATL_MS; /* libvirt polls every 200 ms */
 static const atl_ns poll_period = 500 * ATL_MS;
 static const atl_ns connect_within = 30 * ATL_SECOND;
 static const atl_ns state_within = 20 * ATL_SECOND;
@@ -161,11 +159,8 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
     pb_qemu_host_info_set_no_quorum(
         info, !is_remote(target) &&
                   compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     /* The guest may have just left this node. */
-    struct atl_wait wait = atl_task_wait(worker->task, STATE_POLLS * state_poll_period, state_poll_period);
-    while (code == ATL_OK && state != COMPUTE_STOPPED && atl_wait_pause(&wait))
-        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+    enum atl_code code = compute_move_wait_for_exit(worker, exit_noticed_within, &state, err);
     pb_qemu_host_info_set_running(info, state != COMPUTE_STOPPED);
     for (size_t i = 0; code == ATL_OK && i < ask->n_storage; i++)
         code = storage_info(target, ask->storage[i], &info->storage[info->n_storage++], err);

@@ -14,6 +14,7 @@ enum { PASSES_MAX = 4, SMALL_PASS_BYTES = 32 << 20 };
 static const atl_ns poll_period = 5 * ATL_MS;
 static const atl_ns run_patience = 3 * ATL_SECOND;
 static const atl_ns adopted_within = 60 * ATL_SECOND;
+static const atl_ns released_within = 30 * ATL_SECOND;
 
 /* Without streams, a replica holds only the current state of a disk. */
 static void mark_volume(struct compute_move_source *source, const struct compute_replica_disk *disk,
@@ -222,6 +223,10 @@ void compute_replica_finish_move(struct compute_move_source *source)
             pb_replication_replica_set_outdated(&moved, true);
         }
     }
-    if (moved.n_disk > 0)
-        compute_replica_leave(&worker->guest, worker->spec->move->peer, &moved);
+    if (moved.n_disk == 0)
+        return;
+    /* libvirt gives the images back to their owner. A tool that starts before that would lose its access. */
+    enum compute_state state = COMPUTE_STOPPED;
+    (void)!compute_move_wait_for_exit(worker, released_within, &state, NULL);
+    compute_replica_leave(&worker->guest, worker->spec->move->peer, &moved);
 }
