@@ -31,7 +31,7 @@ KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "storage-wor
                   "network-apply"}
 NETWORK = "network.target networking.service"  # ifupdown2 of Debian 12 does not order itself before the target
 # Units that start before a service and stop after it, because the service needs them to shut down cleanly.
-AFTER = {"compute-agent": ["libvirtd.service"], "storage-agent": ["atoll-storage-worker.service"],
+AFTER = {"compute-agent": ["libvirtd.service", "lxcfs.service"], "storage-agent": ["atoll-storage-worker.service"],
          "sdn-agent": ["atoll-network-apply.service"], "ha-crm": ["atoll-config-store.service"],
          "config-fs": ["atoll-config-store.service"],
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service"]}
@@ -136,7 +136,7 @@ def unit(service, libexec, share, associate=False):
              f"After={' '.join(after)} systemd-tmpfiles-setup.service",
              f"ConditionPathExists={STATE}/gateway/directory" if associate else "PartOf=atoll.target"]
     if service.name == "compute-agent":
-        lines.append("Wants=libvirtd.service")
+        lines.append("Wants=libvirtd.service lxcfs.service")  # Debian 12 does not start lxcfs when it installs it
     if service.name == "network-apply":
         lines += ["Wants=atoll-network-restore.service", "After=atoll-network-restore.service"]
     if service.name == "sdn-agent":

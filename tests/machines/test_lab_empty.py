@@ -87,7 +87,8 @@ class Installation(unittest.TestCase):
 
     def test_from_an_empty_machine_to_running_guests(self) -> None:
         lab = Empty(f"labe{os.getpid()}")
-        self.first_guests(lab)
+        machine = self.first_guests(lab)
+        self.assertEqual(machine.run("systemctl is-active lxcfs", check=False), "active\n")
         print(f"the installation added {lab.added} packages", file=sys.stderr)
         self.assertIn(lab.added, range(50, PACKAGES_MAX))
         self.assertIn("/usr/share/atoll/web/index.html", debian.run("dpkg-deb", "--contents", lab.package))
