@@ -58,7 +58,8 @@ static enum atl_code get_assertion(struct local *local, struct atl_error *err)
     if (code == ATL_E_UNAVAILABLE)
         return atl_fail(err, code, NULL,
                         "config-store does not answer: is Atoll running on this machine? (check with "
-                        "deploy/quickstart --status; use --host for another machine)");
+                        "systemctl status 'atoll-*', or with deploy/quickstart --status in a source tree; "
+                        "use --host for another machine)");
     if (code != ATL_OK)
         return code;
     const Atoll__Store__V1__AuthenticateReply *reply = (const Atoll__Store__V1__AuthenticateReply *)output;
