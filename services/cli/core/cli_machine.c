@@ -22,10 +22,10 @@ static const char *text_of(json_object *object, const char *key)
     return json_object_get_string(json_object_object_get(object, key));
 }
 
-static bool is_deleted(const struct machine_op *op, const char *name)
+static bool is_deleted(struct cli_args *args, const char *name, struct atl_arena *arena)
 {
-    const char *list = cli_link_value(op->args, "delete");
-    char *at = atl_arena_strdup(op->arena, list != NULL ? list : "");
+    const char *list = cli_link_value(args, "delete");
+    char *at = atl_arena_strdup(arena, list != NULL ? list : "");
     for (const char *item = atl_text_item(&at, ",;"); item != NULL; item = atl_text_item(&at, ",;"))
         if (strcmp(item, name) == 0)
             return true;
@@ -35,7 +35,7 @@ static bool is_deleted(const struct machine_op *op, const char *name)
 static enum atl_code add_param(const struct machine_op *op, const char *name, const char *value,
                                struct atl_error *err)
 {
-    if (value == NULL || is_deleted(op, name) || cli_args_value(op->args, name) != NULL)
+    if (value == NULL || is_deleted(op->args, name, op->arena) || cli_args_value(op->args, name) != NULL)
         return ATL_OK;
     return cli_args_add(op->args, atl_arena_strdup(op->arena, name), atl_arena_strdup(op->arena, value), err);
 }
@@ -60,7 +60,7 @@ static const char *boot_order(const struct machine_op *op, const char *order)
     char *at = atl_arena_strdup(op->arena, order + strlen("order="));
     const char *kept = NULL;
     for (const char *drive = atl_text_item(&at, ";"); drive != NULL; drive = atl_text_item(&at, ";"))
-        if (!is_deleted(op, drive))
+        if (!is_deleted(op->args, drive, op->arena))
             kept = atl_arena_format(op->arena, "%s%s%s",
                                     kept != NULL ? kept : "order=", kept != NULL ? ";" : "", drive);
     return kept;
@@ -123,14 +123,13 @@ enum atl_code cli_machine_add_params(struct cli_args *args, json_object *metadat
 
 const char **cli_machine_warnings(struct cli_args *args, json_object *metadata, struct atl_arena *arena)
 {
-    const struct machine_op op = {args, arena, NULL};
     json_object *list = json_object_object_get(metadata, "warnings");
     const size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
     const char **lines = atl_arena_array(arena, const char *, count + 1);
     for (size_t i = 0, kept = 0; i < count; i++) {
         json_object *warning = json_object_array_get_idx(list, i);
         const char *key = text_of(warning, "key");
-        if (key != NULL && is_deleted(&op, key))
+        if (key != NULL && is_deleted(args, key, arena))
             continue;
         const char *text =
             text_of(warning, "text") != NULL ? text_of(warning, "text") : text_of(warning, "type");
