@@ -30,11 +30,12 @@ DESCRIPTIONS = {"config-store": "state and identity", "compute-agent": "virtual 
 KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "storage-worker", "sdn-agent", "backup-agent",
                   "network-apply"}
 NETWORK = "network.target networking.service"  # ifupdown2 of Debian 12 does not order itself before the target
+QUORUM = ["atoll-etcd.service", "atoll-corosync.service", "atoll-qdevice.service"]  # a node needs them to release its locks
 # Units that start before a service and stop after it, because the service needs them to shut down cleanly.
 AFTER = {"compute-agent": ["libvirtd.service", "lxcfs.service"], "storage-agent": ["atoll-storage-worker.service"],
-         "sdn-agent": ["atoll-network-apply.service"], "ha-crm": ["atoll-config-store.service"],
+         "sdn-agent": ["atoll-network-apply.service"], "ha-crm": ["atoll-config-store.service", *QUORUM],
          "config-fs": ["atoll-config-store.service"],
-         "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service"]}
+         "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service", *QUORUM]}
 # Stop timeouts. ha-lrm waits for the manager to freeze its resources, and for migrating guests.
 STOP_S = {"ha-lrm": 330}
 # Sandbox settings of the units. compute-agent and storage-worker must mount and create devices. A setuid helper

@@ -194,7 +194,7 @@ class LabHa(HaStatus, unittest.TestCase):
         home.run("systemctl stop atoll.target")
         time.sleep(LEASE_S + 10)
         self.assertTrue(self.runs_on(home), "the guest was stopped")
-        self.assertEqual(self.watchdog_attribute(home, "state"), "inactive")
+        self.assertEqual(self.watchdog_attribute(home, "state"), "inactive", self.explain(home.number))
         home.run("systemctl start atoll.target")
         self.assertEqual(self.settled().number, home.number)
         self.assertEqual(sum(len(m.resets()) for m in self.monitors.values()), self.resets_so_far)
