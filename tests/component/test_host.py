@@ -18,6 +18,12 @@ s.bind(("", 9))
 print("ready", flush=True)
 print(s.recv(200).hex())
 """
+LOCK_LISTS = """import fcntl, os, time
+fcntl.lockf(os.open("/var/lib/apt/lists/lock", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
+print("locked", flush=True)
+while not os.path.exists("/etc/unlock"):
+    time.sleep(0.1)
+"""
 
 
 class Host(unittest.TestCase):
@@ -159,7 +165,12 @@ class Host(unittest.TestCase):
         self.env.install_package("1.0")
         self.env.publish_package("2.0")
         self.assertEqual(self.rest.get(path), [])
-        self.rest.wait(self.rest.post(path))
+        holder = self.env.spawn("python3", "-c", LOCK_LISTS)
+        wait_for("the lock", 20, lambda: "locked" in holder.read_text())
+        upid = self.rest.post(path)
+        wait_for("the wait", 20, lambda: "waiting for the other" in str(self.rest.get(self.env.path(f"tasks/{upid}/log"))))
+        (self.env.etc / "unlock").touch()
+        self.rest.wait(upid)
         [row] = self.rest.get(path)
         self.assertEqual([row[key] for key in ("Package", "OldVersion", "Version", "Title", "Section", "Arch")],
                          ["demo", "1.0", "2.0", "A demo", "misc", "all"])

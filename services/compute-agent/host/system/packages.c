@@ -1,5 +1,6 @@
 /* Lists, downloads and installs updates with APT. */
 #include <stdlib.h>
+#include <string.h>
 #include <sys/utsname.h>
 
 #include "atoll/node/v1/apt.msg.h"
@@ -15,6 +16,7 @@
 #include "task/wait.h"
 
 #define QUERY_TIMEOUT (50 * ATL_SECOND)
+#define LOCK_TIMEOUT  (300 * ATL_SECOND)
 
 enum { DAY_S = 86400 };
 
@@ -167,12 +169,21 @@ static enum atl_code run_apt(struct compute_host *host, const char *const *argv,
                     run.failure[0] != '\0' ? run.failure : "see the log of the task");
 }
 
+/* DPkg::Lock::Timeout does not cover the lock of the lists, which another refresh may hold. */
 enum atl_code compute_host_refresh_packages(struct compute_host *host, bool is_quiet, struct atl_error *err)
 {
-    return run_apt(host,
-                   (const char *const[]){"apt-get", is_quiet ? "-qq" : "-q", "--error-on=any",
-                                         "-oAPT::Status-Fd=1", "update", NULL},
-                   true, err);
+    const char *const argv[] = {
+        "apt-get", is_quiet ? "-qq" : "-q", "--error-on=any", "-oAPT::Status-Fd=1", "update", NULL};
+    for (struct atl_wait wait = atl_task_wait(host->task, LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
+        struct atl_error cause = {0};
+        const enum atl_code code = run_apt(host, argv, true, &cause);
+        if (code == ATL_OK)
+            return code;
+        if (strstr(cause.text, "Could not get lock") == NULL || atl_wait_is_over(&wait))
+            return atl_fail(err, code, NULL, "%s", cause.text);
+        atl_task_log(host->task, "waiting for the other refresh of the package lists");
+        (void)atl_wait_pause(&wait);
+    }
 }
 
 /* A unit of its own frees dpkg from the agent's sandbox, and lets it finish if the task is killed. */
