@@ -56,7 +56,7 @@ class Installation(unittest.TestCase):
                 self.assertRegex(unit, f"User={service.user}\n|setpriv --reuid={service.user} ")
                 self.assertIn("CapabilityBoundingSet=", unit)
 
-    def test_ha_lrm_stops_before_the_node_leaves_the_quorum(self):
+    def test_ha_lrm_stops_before_the_node_leaves_the_quorum(self) -> None:
         """Otherwise it cannot release its lock, and the watchdog resets a node whose services stop."""
         with open(self.path("usr/lib/systemd/system/atoll-ha-lrm.service"), encoding="utf-8") as text:
             after = " ".join(re.findall(r"^After=(.*)", text.read(), re.M)).split()
