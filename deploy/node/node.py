@@ -17,6 +17,7 @@ from supervisor import wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
 LXCFS = "/var/lib/lxcfs"
+HA_STOP_S = 60
 
 
 BRIDGE = """# Guests: a private network behind NAT, addresses by DHCP.
@@ -341,8 +342,16 @@ class Node:
         shutil.rmtree(self.run_dir, ignore_errors=True)
         return True
 
+    def stop_ha_services(self) -> None:
+        """Both need the quorum to release their locks. If ha-lrm keeps its lock, the watchdog resets the machine."""
+        for name in ("atoll-ha-lrm", "atoll-ha-crm"):
+            self.control(name, "d")
+            wait_until(HA_STOP_S, lambda name=name: supervisor.read_pid(self.service_dir, name) is None)
+
     def stop_processes(self, pid):
         """Stops the services first, so that they restart nothing; then their children; then the first process."""
+        if not self.isolated:  # the watchdog of an isolated node cannot reset the machine
+            self.stop_ha_services()
         for name in self.service_names():
             self.control(name, "d")
         wait_until(10, lambda: not any(r["pid"] for r in self.services()))

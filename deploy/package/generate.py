@@ -4,6 +4,7 @@ deploy/bus-callers.txt and the tables in deploy/node, which the launcher without
 
 usage: generate.py FOLDER LIBEXEC SHARE      LIBEXEC: where the services are; SHARE: where openapi.json is
 """
+import json
 import os
 import pathlib
 import sys
@@ -306,7 +307,7 @@ def tmpfiles(services):
 def polkit():
     """config-store may start and stop etcd, corosync and corosync-qdevice, and nothing else."""
     return ('polkit.addRule(function(action, subject) {\n'
-            '    var units = ["atoll-etcd.service", "atoll-corosync.service", "atoll-qdevice.service"];\n'
+            f'    var units = {json.dumps(QUORUM)};\n'
             f'    if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "{daemons.USER}" &&\n'
             '        units.indexOf(action.lookup("unit")) >= 0)\n'
             '        return polkit.Result.YES;\n'

@@ -216,6 +216,21 @@ class Ha(HaStatus, unittest.TestCase):
         self.wait_state("started")
         self.wait_nodes_online(NODES, 60)
 
+    def test_02c_all_services_stop_and_nothing_is_fenced(self) -> None:
+        """The order is that of `quickstart --down`."""
+        node = self.testbed.node(self.home())
+        services = node.service_names()
+        node.stop_ha_services()
+        for service in services:
+            if service != "libvirtd":
+                node.control(service, "d")
+        time.sleep(8)
+        self.assertEqual(self.resets(), [], "a node was reset while its services stopped")
+        for service in services:
+            node.control(service, "u")
+        self.wait_nodes_online(NODES, 60)
+        self.wait_state("started")
+
     def test_03_power_is_cut(self):
         old, _ = self.inject_fault("power cut", self.testbed.power_off)
         self.testbed.power_on(old)

@@ -56,11 +56,13 @@ class Installation(unittest.TestCase):
                 self.assertRegex(unit, f"User={service.user}\n|setpriv --reuid={service.user} ")
                 self.assertIn("CapabilityBoundingSet=", unit)
 
-    def test_ha_lrm_stops_before_the_node_leaves_the_quorum(self) -> None:
-        """Otherwise it cannot release its lock, and the watchdog resets a node whose services stop."""
-        with open(self.path("usr/lib/systemd/system/atoll-ha-lrm.service"), encoding="utf-8") as text:
-            after = " ".join(re.findall(r"^After=(.*)", text.read(), re.M)).split()
-        self.assertLessEqual({f"atoll-{name}.service" for name in ("config-store", "etcd", "corosync", "qdevice")}, set(after))
+    def test_the_ha_services_stop_before_the_node_leaves_the_quorum(self) -> None:
+        """Both need the quorum to release their locks. If ha-lrm keeps its lock, the watchdog resets the node."""
+        needed = {f"atoll-{name}.service" for name in ("config-store", "etcd", "corosync", "qdevice")}
+        for service in ("ha-lrm", "ha-crm"):
+            with open(self.path(f"usr/lib/systemd/system/atoll-{service}.service"), encoding="utf-8") as text:
+                after = " ".join(re.findall(r"^After=(.*)", text.read(), re.M)).split()
+            self.assertLessEqual(needed, set(after), service)
 
     def test_systemd_accepts_the_units(self):
         """systemd-analyze verifies the units in the installation root, and looks for their programs there."""

@@ -366,8 +366,8 @@ static bool has_network_disk(struct libvirt *libvirt, uint32_t vmid)
 }
 
 /*
- * Kills QEMU directly, because libvirt polls only every 200 ms for the exit. Whoever needs libvirt's clean-up
- * calls compute_move_wait_for_exit(). But a killed QEMU keeps the lock of an RBD image for 30 s,
+ * Kills QEMU directly, because libvirt polls only every 200 ms for the exit. A caller that needs libvirt's
+ * clean-up calls compute_move_wait_for_exit(). But a killed QEMU keeps the lock of an RBD image for 30 s,
  * and the migrated guest could not write during that time.
  */
 static enum atl_code libvirt_abandon(void *self, uint32_t vmid, struct atl_error *err)
