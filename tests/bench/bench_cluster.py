@@ -6,6 +6,7 @@ usage: bench_cluster.py [BUILD_FOLDER]     a release build (build/release); need
 
 Prints one line per figure. The machine should be otherwise idle, because all nodes share its processors."""
 import os
+import sys
 import threading
 import time
 from statistics import median
@@ -14,7 +15,7 @@ import support_path  # noqa: F401
 from support.paths import BUILD, binary
 from support.rest import ApiError
 from support.testbed import Testbed
-from measure import Client, block_sigterm, exit_on_sigterm, report
+from measure import Client, block_sigterm, exit_on_sigterm, missed, report
 
 SIZES = [1, 3, 5]
 WRITES = 200
@@ -145,7 +146,8 @@ def main():
     exit_on_sigterm()
     for size in SIZES:
         bench(size)
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -7,6 +7,7 @@ import datetime
 import os
 import shutil
 import statistics
+import sys
 import time
 
 import support_path  # noqa: F401
@@ -15,7 +16,7 @@ from support.paths import BUILD
 from support.rest import ApiError
 from support.testbed import Testbed
 from support.wait import wait_until
-from measure import block_sigterm, exit_on_sigterm, report
+from measure import block_sigterm, exit_on_sigterm, missed, report
 
 RUNS = int(os.environ.get("ATL_FAILOVERS", "30"))
 NODES = int(os.environ.get("ATL_NODES", "5"))
@@ -137,7 +138,8 @@ def main():
         block_sigterm()
         testbed.down()
         shutil.rmtree(shared, ignore_errors=True)
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

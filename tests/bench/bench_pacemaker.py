@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import statistics
+import sys
 import time
 
 import support_path  # noqa: F401
@@ -17,7 +18,7 @@ from support.paths import BUILD
 from support.wait import wait_until
 import bench_failover as ours
 from bench_failover import NODES, VM, has_machine, logged, report_runs
-from measure import block_sigterm, exit_on_sigterm, report
+from measure import block_sigterm, exit_on_sigterm, missed, report
 from pacemaker_node import SWITCH, PeerTestbed, Power, SwitchedTestbed
 
 RUNS = int(os.environ.get("ATL_FAILOVERS", "10"))
@@ -166,7 +167,8 @@ def main():
     finally:
         block_sigterm()
         shutil.rmtree(shared, ignore_errors=True)
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
