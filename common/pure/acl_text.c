@@ -63,8 +63,10 @@ static void report_fault(struct reader *reader, const char *word, const char *wh
 /* Decodes %XX in place. Invalid escapes and %00 are left unchanged. */
 static char *unescape(char *text)
 {
-    char *to = text;
-    for (const char *from = text; *from != '\0'; from++) {
+    char *to = strchr(text, '%');
+    if (to == NULL)
+        return text;
+    for (const char *from = to; *from != '\0'; from++) {
         int high = *from == '%' ? atl_hex_value(from[1]) : -1;
         int low = high >= 0 ? atl_hex_value(from[2]) : -1;
         if (low >= 0 && high + low > 0) {
@@ -543,16 +545,17 @@ void atl_acl_check_text(const char *text, size_t size, struct atl_warnings *warn
 static void write_escaped(struct atl_buf *out, const char *text)
 {
     static const char digits[] = "0123456789ABCDEF";
+    const char *plain = text; /* the characters from here on are not written yet */
     for (; *text != '\0'; text++) {
         unsigned char c = (unsigned char)*text;
-        if (c < 0x20 || c >= 0x7f || c == '%' || c == ':') {
-            atl_buf_char(out, '%');
-            atl_buf_char(out, digits[c >> 4]);
-            atl_buf_char(out, digits[c & 15]);
-        } else {
-            atl_buf_char(out, (char)c);
-        }
+        if (c >= 0x20 && c < 0x7f && c != '%' && c != ':')
+            continue;
+        const char escape[] = {'%', digits[c >> 4], digits[c & 15]};
+        atl_buf_add(out, plain, (size_t)(text - plain));
+        atl_buf_add(out, escape, sizeof escape);
+        plain = text + 1;
     }
+    atl_buf_add(out, plain, (size_t)(text - plain));
     atl_buf_char(out, ':');
 }
 

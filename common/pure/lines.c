@@ -37,9 +37,7 @@ char *atl_lines_next(struct atl_lines *lines)
     char *line = lines->rest;
     if (line == NULL || *line == '\0')
         return NULL;
-    char *end = line;
-    while (*end != '\0' && *end != '\n')
-        end++;
+    char *end = line + strcspn(line, "\n");
     lines->rest = *end == '\0' ? NULL : end + 1;
     lines->number++;
     while (end > line && is_ascii_blank(end[-1]))
@@ -59,6 +57,9 @@ size_t atl_text_blanks(const char *text)
 char *atl_text_trim(char *text)
 {
     text += atl_text_blanks(text);
+    const size_t length = strlen(text);
+    if (length == 0 || ((unsigned char)text[length - 1] < 0x80 && !is_ascii_blank(text[length - 1])))
+        return text;
     char *end = text;
     for (char *at = text; *at != '\0'; at += atl_text_blanks(at))
         end = ++at;

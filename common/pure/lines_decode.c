@@ -84,9 +84,7 @@ static uint32_t unify_lines(char *text)
     for (const char *at = text;; lines++) {
         while (strncmp(at, "\xef\xbb\xbf", 3) == 0)
             at += 3;
-        size_t length = 0;
-        while (at[length] != '\0' && at[length] != '\r' && at[length] != '\n')
-            length++;
+        const size_t length = strcspn(at, "\r\n");
         memmove(to, at, length);
         to += length;
         at += length;
