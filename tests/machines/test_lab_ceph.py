@@ -14,6 +14,16 @@ from support.wait import wait_for_api
 
 DISKS = [f"/dev/disk/by-id/ata-QEMU_HARDDISK_spare{number}" for number in range(4)]
 FIRST, SECOND, FAST, NEW = DISKS
+# Holds apt's lock of the package lists for a minute, like a slow refresh. The parent exits once the child has the lock.
+LOCK_LISTS = """import fcntl, os, time
+ready, locked = os.pipe()
+if os.fork() != 0:
+    os.close(locked)
+    os._exit(0 if os.read(ready, 1) else 1)
+fcntl.lockf(os.open("/var/lib/apt/lists/lock", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
+os.write(locked, b"1")
+time.sleep(60)
+"""
 
 
 class CephLab(Lab):
@@ -59,9 +69,11 @@ def read_volume() -> str:
 class Ceph(unittest.TestCase):
     """The cases run in the order of their names."""
 
-    def test_0_apt_installs_the_missing_packages(self) -> None:
+    def test_0_apt_waits_for_its_lock_and_installs_the_missing_packages(self) -> None:
         self.assertEqual(shell("command -v ceph-mds || true"), "")
         offer_packages(lab, "ceph-mds", "ceph-fuse", "cryptsetup-bin")
+        lab.machine(1).run("cat >/run/lock_lists.py", text_in=LOCK_LISTS)
+        shell("systemd-run --service-type=forking python3 /run/lock_lists.py")
         do("post", "ceph/install")
         self.assertIn("ceph version", shell("ceph-mds --version"))
 

@@ -8,8 +8,10 @@
 
 #include "ceph/node.h"
 #include "core/request.h"
+#include "io/wait.h"
 
 #define INSTALL_TIMEOUT ATL_HOUR
+#define LOCK_TIMEOUT    (300 * ATL_SECOND)
 
 static bool is_complete(void)
 {
@@ -125,6 +127,22 @@ enum atl_code worker_node_candidate(struct worker_node *node, struct atl_error *
     return ATL_OK;
 }
 
+/* DPkg::Lock::Timeout does not cover the lock of the lists, which the node's daily refresh may hold. */
+static enum atl_code update_lists(struct worker_node *node, const struct worker_tool *update,
+                                  struct atl_error *err)
+{
+    for (struct atl_wait wait = atl_wait_begin(LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
+        struct atl_error cause = {0};
+        const enum atl_code code = worker_run(node->call, update, NULL, &cause);
+        if (code == ATL_OK)
+            return code;
+        if (strstr(cause.text, "Unable to lock directory") == NULL || atl_wait_is_over(&wait))
+            return atl_fail(err, code, NULL, "%s", cause.text);
+        worker_expect(LOCK_TIMEOUT);
+        (void)atl_wait_pause(&wait);
+    }
+}
+
 /* Debian 12 has ceph-volume in the package ceph-osd. */
 enum atl_code worker_node_install(struct worker_node *node, struct atl_error *err)
 {
@@ -134,7 +152,7 @@ enum atl_code worker_node_install(struct worker_node *node, struct atl_error *er
     struct atl_error cause = {0};
     if (is_complete() && access("/usr/bin/ceph-mds", F_OK) == 0)
         return ATL_OK;
-    if (worker_run(node->call, &tool, NULL, &cause) != ATL_OK)
+    if (update_lists(node, &tool, &cause) != ATL_OK)
         node->report->warning =
             atl_arena_format(node->arena, "cannot update the lists of packages: %s", cause.text);
     const char *const install[] = {"apt-get",
