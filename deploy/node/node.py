@@ -17,7 +17,6 @@ from supervisor import wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
 LXCFS = "/var/lib/lxcfs"
-HA_STOP_S = 60
 
 
 BRIDGE = """# Guests: a private network behind NAT, addresses by DHCP.
@@ -326,14 +325,16 @@ class Node:
 
     # --- down ---
 
-    def down(self):
-        """Stops the node's processes and undoes its changes. Returns False if there was no node."""
+    def down(self, releases_locks: bool = True) -> bool:
+        """Stops the node's processes and undoes its changes. Returns False if there was no node.
+        Without releases_locks, it does not wait for the HA services; that is safe only if no watchdog runs."""
         saved = self.saved()
         if saved is None:
             return False
         self.isolated = saved["isolated"]
         pid = self.init_pid()
         if pid is not None:
+            self.stop_services(releases_locks)
             self.stop_processes(pid)
         cleanup.restore(self, saved)
         self.change_lxc_path("remove")
@@ -342,19 +343,25 @@ class Node:
         shutil.rmtree(self.run_dir, ignore_errors=True)
         return True
 
-    def stop_ha_services(self) -> None:
-        """Both need the quorum to release their locks. If ha-lrm keeps its lock, the watchdog resets the machine."""
-        for name in ("atoll-ha-lrm", "atoll-ha-crm"):
-            self.control(name, "d")
-            wait_until(HA_STOP_S, lambda name=name: supervisor.read_pid(self.service_dir, name) is None)
-
-    def stop_processes(self, pid):
-        """Stops the services first, so that they restart nothing; then their children; then the first process."""
-        if not self.isolated:  # the watchdog of an isolated node cannot reset the machine
-            self.stop_ha_services()
+    def stop_services(self, releases_locks: bool = True) -> None:
+        """The HA services stop first, because they need the quorum to release their locks.
+        If ha-lrm keeps its lock, the watchdog resets the machine."""
+        if releases_locks:
+            self.stop_and_wait("ha-lrm")
+            self.stop_and_wait("ha-crm")
         for name in self.service_names():
             self.control(name, "d")
         wait_until(10, lambda: not any(r["pid"] for r in self.services()))
+
+    def stop_and_wait(self, service: str) -> None:
+        name, seconds = "atoll-" + service, supervisor.stop_timeout(service)
+        self.control(name, "d")
+        if not wait_until(seconds, lambda: supervisor.read_pid(self.service_dir, name) is None):
+            raise NodeError(f"stop {name}", f"it still runs after {seconds} s, so the node keeps running",
+                            f"try again when it has ended; its log:\n{self.log_tail(name)}")
+
+    def stop_processes(self, pid):
+        """Stops the children of the stopped services, and then the first process."""
         if self.isolated:
             os.kill(pid, signal.SIGKILL)  # the kernel ends the whole pid namespace with it
         else:

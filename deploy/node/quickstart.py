@@ -102,7 +102,11 @@ def shut_down(node, options):
     except (ApiError, TaskError, OSError) as error:
         steps.done(f"the API call failed ({error}); they will stop with the node")
     steps.start("Stopping the node")
-    steps.done("nothing left behind" if node.down() else "nothing to stop")
+    try:
+        steps.done("nothing left behind" if node.down() else "nothing to stop")
+    except NodeError as error:
+        steps.failed(*explain(error, node))
+        return 1
     if options.purge:
         shutil.rmtree(options.state_dir, ignore_errors=True)
         for path in (node.env_file, ca_file(node)):

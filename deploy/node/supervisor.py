@@ -46,6 +46,11 @@ def priority(name):
     return ["nice", "-n", str(NICE)] if name in HIGH_PRIORITY else []
 
 
+def stop_timeout(name: str) -> int:
+    """In seconds. ha-lrm waits for the manager to freeze its resources, and for migrating guests."""
+    return 330 if name == "ha-lrm" else 15
+
+
 # The capability limit of config-store's setuid PAM helper. It needs chown because a password change writes a new
 # shadow file, which belongs to the group shadow.
 HELPERS = {"config-store": "+setuid,+setgid,+audit_write,+dac_read_search,+chown"}

@@ -37,8 +37,6 @@ AFTER = {"compute-agent": ["libvirtd.service", "lxcfs.service"], "storage-agent"
          "sdn-agent": ["atoll-network-apply.service"], "ha-crm": ["atoll-config-store.service", *QUORUM],
          "config-fs": ["atoll-config-store.service"],
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service", *QUORUM]}
-# Stop timeouts. ha-lrm waits for the manager to freeze its resources, and for migrating guests.
-STOP_S = {"ha-lrm": 330}
 # Sandbox settings of the units. compute-agent and storage-worker must mount and create devices. A setuid helper
 # (config-store's, for PAM) works only without NoNewPrivileges, which most of these settings imply.
 HARDENING = ["NoNewPrivileges=yes", "ProtectSystem=strict", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes",
@@ -151,7 +149,7 @@ def unit(service, libexec, share, associate=False):
               f"ExecStart={launcher(service, libexec)}{libexec}/atoll-{service.name} {options(service, libexec, share)} "
               f"{'--associate ' if associate else ''}${own_options(service)}",
               "Restart=always", "RestartSec=200ms", "WatchdogSec=30s",
-              f"TimeoutStopSec={STOP_S.get(service.name, 15)}s", "LimitNOFILE=65536", "LimitCORE=0"]
+              f"TimeoutStopSec={supervisor.stop_timeout(service.name)}s", "LimitNOFILE=65536", "LimitCORE=0"]
     if service.name == "config-fs":
         lines.append(f"ExecStopPost={libexec}/atoll-config-mount --clean {layout.ETC_PVE}")
     if not starts_as_root(service):

@@ -217,13 +217,10 @@ class Ha(HaStatus, unittest.TestCase):
         self.wait_nodes_online(NODES, 60)
 
     def test_02c_all_services_stop_and_nothing_is_fenced(self) -> None:
-        """The order is that of `quickstart --down`."""
+        """`quickstart --down` stops the services in this way."""
         node = self.testbed.node(self.home())
         services = node.service_names()
-        node.stop_ha_services()
-        for service in services:
-            if service != "libvirtd":
-                node.control(service, "d")
+        node.stop_services()
         time.sleep(8)
         self.assertEqual(self.resets(), [], "a node was reset while its services stopped")
         for service in services:

@@ -43,7 +43,7 @@ class Before(GuestCase):
         EXPECTED.write_text(json.dumps(expected), encoding="utf-8")
         self.testbed.stop_watchdogs()
         for i in self.testbed.numbers():
-            self.testbed.node(i).down()
+            self.testbed.node(i).down(releases_locks=False)
 
     def make_snapshots(self) -> dict[str, list[str]]:
         vm = self.create_linux(SNAPSHOTS, machine="q35", net0="virtio,bridge=vmbr0", virtio1=f"{DATA_DISK},format=qcow2")

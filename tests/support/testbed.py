@@ -372,7 +372,7 @@ class Testbed:
         for i in self.numbers():
             if os.path.exists(self.freezer(i)):
                 self.resume(i)
-            self.node(i).down()
+            self.node(i).down(releases_locks=False)  # the last nodes have no quorum
         self.switch.remove()
         for _ in range(50):
             shutil.rmtree(self.run_dir, ignore_errors=True)
