@@ -159,6 +159,12 @@ def separate_from_machine() -> None:
         attempt("mount", "--make-rprivate", "/")
 
 
+def say(text: str) -> None:
+    """An interruption ends ctest, which reads the output. The clean-up must go on without it."""
+    with contextlib.suppress(BrokenPipeError):
+        os.write(sys.stdout.fileno(), os.fsencode(text + "\n"))
+
+
 def main(timeout_s: float, command: list[str]) -> int:
     separate_from_machine()
     resources = Resources()
@@ -169,14 +175,14 @@ def main(timeout_s: float, command: list[str]) -> int:
     if code is None:
         cleanup.send(test, signal.SIGTERM)
         wait_for_test(test, TERMINATE_S, resources)
-        print(f"\nstopped after {time.monotonic() - begin:.0f} s; the limit is {timeout_s:.0f} s", flush=True)
+        say(f"\nstopped after {time.monotonic() - begin:.0f} s; the limit is {timeout_s:.0f} s")
     resources.sample()
     left = resources.wait_until_gone(LEAVE_S)
     if left:
-        print(f"\n{' '.join(command)} left behind:", *left[:20], sep="\n  ", flush=True)
+        say("\n  ".join([f"\n{' '.join(command)} left behind:", *left[:20]]))
         resources.remove()
         for thing in resources.wait_until_gone(5):
-            print(f"cannot remove: {thing}", flush=True)
+            say(f"cannot remove: {thing}")
     return 1 if left or code is None or code < 0 else code
 
 

@@ -1,11 +1,14 @@
 """Counts results, prints them as they come and keeps one log file per step."""
+import contextlib
 import os
+import signal
 import subprocess
 import sys
 import threading
 import time
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
+CLEAN_UP_S = 180  # more than contain.py needs after SIGTERM
 running: set[subprocess.Popen[bytes]] = set()
 interrupted = threading.Event()
 
@@ -110,7 +113,7 @@ def run_logged(command, log, timeout, env=None, cwd=TOP):
             code = child.wait(timeout=timeout)
             return code, "" if code == 0 else f"exit code {code}"
         except (subprocess.TimeoutExpired, KeyboardInterrupt) as reason:
-            end_session(child)
+            end_sessions([child])
             if isinstance(reason, KeyboardInterrupt):
                 sys.exit(130)
             out.write(f"\nended after {timeout:.0f} s\n".encode())
@@ -122,19 +125,24 @@ def run_logged(command, log, timeout, env=None, cwd=TOP):
 def end_all_commands() -> None:
     """Ends the commands of other threads, which get no KeyboardInterrupt. Their next command ends them too."""
     interrupted.set()
-    for child in list(running):
-        end_session(child)
+    end_sessions(list(running))
 
 
-def end_session(child):
-    """Sends SIGTERM first, so that tests can remove their nodes and machines."""
-    for sig in (15, 9):
-        try:
-            os.killpg(child.pid, sig)
-        except ProcessLookupError:
-            break
-        try:
-            child.wait(timeout=90)
-            break
-        except subprocess.TimeoutExpired:
-            continue
+def has_processes(groups: list[int]) -> bool:
+    """Ignores zombies, because the init of a container may never reap them."""
+    listing = subprocess.run(["ps", "-eo", "pgid=,state="], capture_output=True, text=True, check=True).stdout
+    return any(int(group) in groups and state != "Z" for group, state in map(str.split, listing.splitlines()))
+
+
+def end_sessions(children: list[subprocess.Popen[bytes]]) -> None:
+    """Sends SIGTERM first, so that tests can remove their nodes. Waits for each whole group, because ctest exits at once."""
+    groups = [child.pid for child in children]
+    for number, seconds in ((signal.SIGTERM, CLEAN_UP_S), (signal.SIGKILL, 10)):
+        for group in groups:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(group, number)
+        deadline = time.monotonic() + seconds
+        while has_processes(groups) and time.monotonic() < deadline:
+            time.sleep(0.2)
+    for child in children:
+        child.poll()

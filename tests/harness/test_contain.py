@@ -4,8 +4,11 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
+
+import report
 
 CONTAIN = str(Path(__file__).with_name("contain.py"))
 LEAVE_ALL = """
@@ -48,6 +51,18 @@ class Contain(unittest.TestCase):
     def test_a_test_that_hangs_is_stopped(self) -> None:
         code, output = self.run_test("exec sleep 600", timeout_s=0)
         self.assertEqual((code, "stopped after" in output), (1, True))
+
+    def test_an_interrupted_run_ends_after_the_clean_up(self) -> None:
+        """`cat` stands for ctest, which reads the output and dies at once."""
+        script = 'setsid sleep 600 >/dev/null 2>&1 & echo $!; exec sleep 600'
+        with subprocess.Popen(["sh", "-c", '"$@" | cat', "sh", sys.executable, CONTAIN, "600", "sh", "-c", script],
+                              env={**os.environ, "ATL_LEAVE_SECONDS": "1"}, stdout=subprocess.PIPE,
+                              start_new_session=True) as run:
+            pid = int(run.stdout.readline())
+            while os.getsid(pid) != pid:
+                time.sleep(0.01)
+            report.end_sessions([run])
+        self.assertFalse(os.path.exists(f"/proc/{pid}"))
 
 
 if __name__ == "__main__":
