@@ -4,6 +4,7 @@ import gzip
 import json
 import os
 import resource
+import signal
 import socket
 import ssl
 import subprocess
@@ -554,6 +555,20 @@ class Clients(GatewayCase):
                     self.fail(f"a connection of kind '{kind}' is still open")
                 self.assertEqual((kind, left), (kind, b""))
                 connection.close()
+
+    def test_a_request_outlasts_a_stalled_gateway(self) -> None:
+        with self.gateway.raw(30) as tls, tls.makefile("rb") as answers:
+            tls.sendall(request("GET", "/api2/json/version", TOKEN))
+            read_answer(answers)
+            time.sleep(0.3)  # until the gateway waits again
+            self.gateway.process.send_signal(signal.SIGSTOP)
+            try:
+                os.waitpid(self.gateway.process.pid, os.WUNTRACED)
+                tls.sendall(request("GET", "/api2/json/version", TOKEN))
+                time.sleep(5.5)  # longer than a connection may be idle
+            finally:
+                self.gateway.process.send_signal(signal.SIGCONT)
+            self.assertEqual(read_answer(answers)[0], 200)
 
     def test_a_client_that_leaves_cancels_its_call(self):
         for _ in range(30):

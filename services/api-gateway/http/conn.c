@@ -350,6 +350,12 @@ static void on_ready(void *user, unsigned int events)
         gateway_conn_kill(conn); /* broken, and no read is pending that would notice */
 }
 
+static bool has_unread_input(const struct gateway_conn *conn)
+{
+    char byte = 0;
+    return conn->state <= GATEWAY_CONN_OPEN && recv(conn->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) == 1;
+}
+
 void gateway_conn_check(struct gateway_conn *conn, atl_ns now)
 {
     const struct gateway_http_options *options = &conn->http->options;
@@ -364,6 +370,16 @@ void gateway_conn_check(struct gateway_conn *conn, atl_ns now)
     } else if (conn->state == GATEWAY_CONN_OPEN) {
         deadline = conn->protocol->deadline(conn, now);
     }
-    if (deadline != 0 && now >= deadline)
+    if (deadline == 0 || now < deadline) {
+        conn->is_late = false;
+        return;
+    }
+    if (conn->is_late || !has_unread_input(conn)) {
         gateway_conn_kill(conn);
+        return;
+    }
+    /* On a busy node, the input may have arrived in time. The gateway reads it before the next check. */
+    conn->is_late = true;
+    conn->again = true;
+    gateway_conn_mark(conn);
 }

@@ -76,6 +76,7 @@ struct gateway_conn {
     bool again;    /* input may be buffered although the socket is not readable */
     bool blocked;  /* the socket is not writable */
     bool linger;   /* unread bytes are expected when it closes */
+    bool is_late;  /* the last check found it past its deadline */
     bool is_tls;   /* its first byte was not that of a plain HTTP request */
     bool is_proxy; /* the peer is a trusted proxy */
     char peer[GATEWAY_ADDRESS_MAX];
