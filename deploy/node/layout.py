@@ -1,4 +1,5 @@
 """The layout of a node: folders, users and the permitted callers of each service."""
+import fcntl
 import grp
 import os
 import pwd
@@ -46,6 +47,15 @@ def run(*command):
 
 def make_users():
     """Creates the missing system users and groups of the services. Returns their names."""
+    folder = os.open("/etc", os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(folder, fcntl.LOCK_EX)  # two nodes may start at once on a new machine
+        return add_missing_users()
+    finally:
+        os.close(folder)
+
+
+def add_missing_users() -> list[str]:
     made = []
     try:
         grp.getgrnam(EVENTS_GROUP)
