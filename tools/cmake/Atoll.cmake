@@ -40,6 +40,8 @@ if(ATL_FUZZ)
   target_compile_options(atl_base_flags INTERFACE
     $<$<NOT:$<BOOL:$<TARGET_PROPERTY:ATL_CORE>>>:-fno-sanitize=pointer-overflow>)
   target_link_options(atl_base_flags INTERFACE -fuse-ld=lld -Wl,--threads=1) # this build links hundreds of programs
+  # The sanitizers add up to 600,000 pointers to a program. Their relocation would take half of the time of its start.
+  target_link_options(atl_base_flags INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-no-pie>)
 endif()
 if(ATL_COVERAGE)
   target_compile_options(atl_base_flags INTERFACE --coverage)
