@@ -41,7 +41,8 @@ class Rest:
         parts = urllib.parse.urlsplit(url)
         self.url = url
         self.host, self.port = parts.hostname, parts.port or 8006
-        self.context = ssl.create_default_context(cafile=cacert)
+        # Without a file, the default context would spend 60 ms on the system's authorities.
+        self.context = ssl.create_default_context(cafile=cacert) if cacert else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         if cacert is None:
             self.context.check_hostname = False
             self.context.verify_mode = ssl.CERT_NONE

@@ -143,11 +143,14 @@ def control(service_dir, name, command):
     return True
 
 
-def wait_until(seconds, test, step=0.05):
-    """Returns the first true result of test(), or its last result at the timeout."""
-    end = time.monotonic() + seconds
+def wait_until(seconds, test, step=None):
+    """Returns the first true result of test(), or its last result at the timeout.
+
+    Without a step, the pause grows with the wait, so that the polls leave the processor to the awaited work."""
+    begin = time.monotonic()
     while True:
         value = test()
-        if value or time.monotonic() > end:
+        waited = time.monotonic() - begin
+        if value or waited > seconds:
             return value
-        time.sleep(step)
+        time.sleep(min(0.02 + waited / 20, 0.3, seconds - waited) if step is None else step)

@@ -23,6 +23,7 @@ import cleanup  # noqa: E402
 
 CLONE_NEWNS, PR_SET_CHILD_SUBREAPER = 0x20000, 36
 SAMPLE_S = 1
+QUIET_ROUNDS = 8
 LEAVE_S = float(os.environ.get("ATL_LEAVE_SECONDS", "30"))  # time for the kernel and for dying processes
 TERMINATE_S = 90  # time for a test to remove its nodes after SIGTERM
 NETNS = "/run/netns"
@@ -47,6 +48,14 @@ def loop_identity(name: str) -> str:
     return file and (read(f"/sys/block/{name}/diskseq").strip() or file)
 
 
+def cgroup_names() -> set[str]:
+    return {os.path.basename(folder.rstrip("/")) for folder in cleanup.cgroups()}
+
+
+def loop_devices() -> set[tuple[str, str]]:
+    return {(path.name, loop_identity(path.name)) for path in Path("/sys/block").glob("loop*")}
+
+
 def processes() -> list[int]:
     return [pid for pid in cleanup.descendants(os.getpid()) if not cleanup.is_zombie(pid)]
 
@@ -56,10 +65,19 @@ class Resources:
 
     def __init__(self) -> None:
         self.old_mounts = mount_points()
-        self.old_cgroups = {os.path.basename(folder.rstrip("/")) for folder in cleanup.cgroups()}
-        self.old_loops = {(path.name, loop_identity(path.name)) for path in Path("/sys/block").glob("loop*")}
+        self.old_cgroups = cgroup_names()
+        self.old_loops = loop_devices()
         self.cgroup_names: set[str] = set()
         self.loop_devices: set[tuple[str, str]] = set()
+        self.on_machine = self.old_cgroups | self.old_loops
+        self.quiet_rounds = 0
+
+    def watch(self) -> None:
+        """Samples often after the machine got a cgroup or loop device. A sample of a cluster takes 40 ms."""
+        before, self.on_machine = self.on_machine, cgroup_names() | loop_devices()
+        self.quiet_rounds = 0 if self.on_machine - before else self.quiet_rounds + 1
+        if self.quiet_rounds < QUIET_ROUNDS or self.quiet_rounds % QUIET_ROUNDS == 0:
+            self.sample()
 
     def sample(self) -> None:
         namespaces = {}
@@ -143,7 +161,7 @@ def wait_for_test(test: int, seconds: float, resources: Resources) -> int | None
     deadline, sample_at = time.monotonic() + seconds, 0.0
     while (code := reap(test)) is None and time.monotonic() < deadline:
         if time.monotonic() >= sample_at:
-            resources.sample()
+            resources.watch()
             sample_at = time.monotonic() + SAMPLE_S
         received = signal.sigtimedwait([signal.SIGCHLD, signal.SIGTERM, signal.SIGINT], SAMPLE_S)
         if received and received.si_signo != signal.SIGCHLD:

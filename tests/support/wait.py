@@ -9,7 +9,7 @@ from .rest import ApiError
 __all__ = ["wait_for", "wait_for_api", "wait_until"]
 
 
-def wait_for(what: str, seconds: float, condition: Callable[[], Any], step: float = 0.02,
+def wait_for(what: str, seconds: float, condition: Callable[[], Any], step: float | None = None,
              ignore: tuple[type[Exception], ...] = ()) -> Any:
     """Returns the first true result of condition(), or raises AssertionError. Exceptions in `ignore` mean "not yet"."""
     last_error = ""
@@ -28,6 +28,6 @@ def wait_for(what: str, seconds: float, condition: Callable[[], Any], step: floa
     return value
 
 
-def wait_for_api(what: str, seconds: float, condition: Callable[[], Any], step: float = 0.05) -> Any:
+def wait_for_api(what: str, seconds: float, condition: Callable[[], Any], step: float | None = None) -> Any:
     """Like wait_for, but a failed connection, an error reply or a missing field means "not yet"."""
     return wait_for(what, seconds, condition, step, ignore=(OSError, ApiError, KeyError))
