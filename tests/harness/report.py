@@ -97,6 +97,13 @@ class Report:
         return 1 if self.failed else 0
 
 
+def pass_on_priority(pid: int) -> None:
+    """Gives a new session the nice value of this thread. With autogroups, that of a process counts only within its session."""
+    if nice := os.getpriority(os.PRIO_PROCESS, 0):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/autogroup", "w", encoding="ascii") as group:
+            group.write(str(nice))
+
+
 def run_logged(command, log, timeout, env=None, cwd=TOP):
     """Runs a command in a new session; a timeout ends the whole session. Returns (code, why)."""
     if interrupted.is_set():
@@ -109,6 +116,7 @@ def run_logged(command, log, timeout, env=None, cwd=TOP):
         child = subprocess.Popen(command, stdout=out, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
                                  cwd=cwd, env=environment, start_new_session=True)
         running.add(child)
+        pass_on_priority(child.pid)
         try:
             code = child.wait(timeout=timeout)
             return code, "" if code == 0 else f"exit code {code}"
