@@ -25,26 +25,31 @@ class Channel:
         context = ssl.create_default_context(cadata=settings["ca"].replace("\\n", "\n"))
         context.check_hostname = False
         self.socket = context.wrap_socket(plain)
-        self.stream = self.socket.makefile("rb")
         self.serial = 0
         self.socket.sendall(struct.pack("<4s4I2B3I", b"REDQ", 2, 2, 18, session, kind, 0, 0, 0, 18))
-        key = serialization.load_der_public_key(self.stream.read(struct.unpack("<12xI", self.stream.read(16))[0])[4:166])
+        key = serialization.load_der_public_key(self.read(struct.unpack("<12xI", self.read(16))[0])[4:166])
         assert isinstance(key, rsa.RSAPublicKey)
         self.socket.sendall(key.encrypt(settings["password"].encode() + b"\0",
                                         padding.OAEP(padding.MGF1(hashes.SHA1()), hashes.SHA1(), None)))
-        self.error = int.from_bytes(self.stream.read(4) or b"\xff", "little")
+        self.error = int.from_bytes(self.read(4) or b"\xff", "little")
 
     def close(self) -> None:
-        self.stream.close()
         self.socket.close()
+
+    def read(self, size: int) -> bytes:
+        data = bytearray()
+        while len(data) < size and (piece := self.socket.recv(size - len(data))):
+            data += piece
+        return bytes(data)
 
     def send(self, kind: int, body: bytes = b"") -> None:
         self.serial += 1
         self.socket.sendall(struct.pack("<QHII", self.serial, kind, len(body), 0) + body)
 
     def receive(self) -> tuple[int, bytes]:
-        kind, size = struct.unpack("<8xHI4x", self.stream.read(18))
-        return kind, self.stream.read(size)
+        assert not self.socket.pending(), "a message begins within a TLS record, where remote-viewer does not see it"
+        kind, size = struct.unpack("<8xHI4x", self.read(18))
+        return kind, self.read(size)
 
 
 class Viewer:

@@ -8,6 +8,7 @@
 
 #include "console/worker.h"
 #include "core/console/rfb.h"
+#include "core/console/spice.h"
 #include "core/console/term.h"
 #include "io/random.h"
 
@@ -34,6 +35,8 @@ struct compute_console_link {
     size_t token_size;
     struct compute_term term;
     struct compute_rfb rfb;
+    struct compute_spice spice;
+    size_t record_size; /* of the TLS record at the start of client.unsent; 0: not yet known */
 };
 
 static bool is_kind(const struct compute_console_link *link, Atoll__Console__V1__Work__Kind kind)
@@ -60,13 +63,33 @@ static ssize_t tls_result(struct compute_console_link *link, int count)
     return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? 0 : -1;
 }
 
+/* Writes each SPICE message in records of its own. */
+static ssize_t write_records(struct compute_console_link *link)
+{
+    const struct atl_buf *unsent = &link->client.unsent;
+    size_t at = 0;
+    while (at < unsent->length) {
+        if (link->record_size == 0)
+            link->record_size =
+                compute_spice_read_server(&link->spice, unsent->data + at, unsent->length - at);
+        ssize_t count = tls_result(link, SSL_write(link->ssl, unsent->data + at, (int)link->record_size));
+        if (count < 0)
+            return -1;
+        if (count == 0)
+            break;
+        at += (size_t)count;
+        link->record_size -= (size_t)count;
+    }
+    return (ssize_t)at;
+}
+
 static bool flush_end(struct compute_console_link *link, struct link_end *end)
 {
     struct atl_buf *unsent = &end->unsent;
     if (unsent->length == 0)
         return true;
     ssize_t count = end == &link->client && link->ssl != NULL
-                        ? tls_result(link, SSL_write(link->ssl, unsent->data, (int)unsent->length))
+                        ? write_records(link)
                         : plain_result(write(end->fd, unsent->data, unsent->length));
     if (count < 0)
         return false;
@@ -129,6 +152,8 @@ static void read_client(struct compute_console_link *link)
         link->state = LINK_ENDED;
         return;
     }
+    if (link->ssl != NULL)
+        compute_spice_read_client(&link->spice, bytes, (size_t)count);
     bool is_terminal = is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__PROGRAM) ||
                        is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__SERIAL);
     for (size_t at = 0, size = (size_t)count; at < size && link->state <= LINK_OPEN;) {

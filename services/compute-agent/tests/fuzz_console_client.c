@@ -1,8 +1,9 @@
-/* What clients send to a console: a terminal takes no input before the login, and both readers always
+/* What clients send to a console: a terminal takes no input before the login, and the readers always
  * advance. */
 #include <string.h>
 
 #include "core/console/rfb.h"
+#include "core/console/spice.h"
 #include "core/console/term.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,5 +25,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct compute_rfb rfb = {.password = "secret"};
     enum compute_rfb_event result = compute_rfb_read(&rfb, bytes, size, &out, &used);
     atl_assert(result != COMPUTE_RFB_MORE || used == size);
+    struct compute_spice spice = {0};
+    for (size_t at = 0; at < size; at += used) {
+        compute_spice_read_client(&spice, bytes + at, size - at);
+        used = compute_spice_read_server(&spice, bytes + at, 1 + data[at] % (size - at));
+        atl_assert(used > 0 && used <= size - at);
+    }
     return 0;
 }

@@ -1,1 +1,1 @@
-target_sources(compute_core PRIVATE rfb.c term.c)
+target_sources(compute_core PRIVATE rfb.c spice.c term.c)
