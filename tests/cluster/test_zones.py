@@ -100,6 +100,14 @@ class Zones(VnetCase):
                         lambda: ann.get("/nodes/n1/sdn/zones/red/bridges")):
             with self.assertRaisesRegex(ApiError, "403"):
                 refused()
+        self.rest.put("/access/acl", path="/sdn/zones", roles="PVESDNUser", users="ann@pve")
+
+        def guests_on(zone: str, rest: Rest) -> set[int]:
+            bridges = wait_for_api("the rights", 10, lambda: rest.get(f"/nodes/n1/sdn/zones/{zone}/bridges"))
+            return {port["vmid"] for bridge in bridges for port in bridge.get("ports", []) if "vmid" in port}
+
+        self.assertIn(201, guests_on("red", self.rest))
+        self.assertEqual((guests_on("red", ann), guests_on("blue", ann)), (set(), {205}))
 
     def test_7_a_zone_on_one_node_ties_its_guests(self) -> None:
         self.create("zones", zone="own", type="simple", nodes="n1")

@@ -229,9 +229,11 @@ static void rpc_list_bridges(struct atl_request *request, const ProtobufCMessage
     for (size_t i = 0; i < kernel.device_count; i++) {
         const struct sdn_device *master = sdn_network_device(&kernel, kernel.by_name[i]->master);
         const size_t at = master != NULL ? (size_t)(master - kernel.devices) : kernel.device_count;
-        if (master != NULL && rows[at] != NULL)
-            pb_sdn_bridge_add_ports(rows[at], arena, &capacities[at],
-                                    describe_port(kernel.by_name[i], master->is_vlan_aware, arena));
+        if (master == NULL || rows[at] == NULL)
+            continue;
+        Atoll__Sdn__V1__BridgePort *port = describe_port(kernel.by_name[i], master->is_vlan_aware, arena);
+        if (!port->has_vmid || sdn_request_may_see_guest(zones->sdn, request, port->vmid))
+            pb_sdn_bridge_add_ports(rows[at], arena, &capacities[at], port);
     }
     atl_request_reply(request, &reply.base);
 }
