@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/zones/address.h"
 #include "io/log.h"
 #include "pure/fnv.h"
 #include "tree/cache_text.h"
@@ -92,10 +93,12 @@ static enum atl_code read_state(struct sdn *sdn, bool wants_nat, struct atl_aren
 
 static enum atl_code create_bridge(struct sdn *sdn, const struct sdn_step *step, struct atl_error *err)
 {
+    uint8_t mac[SDN_MAC_BYTES];
+    sdn_mac_derive(sdn->node, step->name, mac);
     int index = 0;
     enum atl_code code = sdn_record_bridge(&sdn->record, step->name, 0, err);
     if (code == ATL_OK)
-        code = sdn->driver->create_bridge(sdn->host, step->name, step->mtu, &index, err);
+        code = sdn->driver->create_bridge(sdn->host, step->name, step->mtu, mac, &index, err);
     if (code == ATL_OK)
         return sdn_record_bridge(&sdn->record, step->name, index, err);
     (void)!sdn_record_forget(&sdn->record, step->name, NULL); /* report the first failure */

@@ -183,7 +183,9 @@ def check_network(bench):
     bench.start_agent()
     wait_for("bridge, NAT and DHCP", 10, bench.ready)
     assert bench.inside("cat", "/proc/sys/net/ipv4/ip_forward").strip() == "1"
+    mac = bench.inside("cat", "/sys/class/net/vmbr0/address")
     first, second = bench.add_guest(1, "tap100i0"), bench.add_guest(2, "veth101i0")
+    assert bench.inside("cat", "/sys/class/net/vmbr0/address") == mac, "a guest has changed the MAC address of its router"
     addresses = [bench.dhcp(first), bench.dhcp(second)]
     assert len(set(addresses)) == 2, addresses
     for address in addresses:

@@ -12,9 +12,10 @@ struct sdn_driver {
     /* Fills links and addresses of *state; they live in the arena. Errors: ATL_E_IO. */
     enum atl_code (*observe)(void *self, struct atl_arena *arena, struct sdn_state *state,
                              struct atl_error *err);
-    /* Creates a bridge and returns its index. Errors: ATL_E_EXISTS, ATL_E_IO. */
-    enum atl_code (*create_bridge)(void *self, const char *name, uint32_t mtu, int *ret_index,
-                                   struct atl_error *err);
+    /* Creates a bridge and returns its index. `mac` has six bytes, or is NULL. Errors: ATL_E_EXISTS,
+     * ATL_E_IO. */
+    enum atl_code (*create_bridge)(void *self, const char *name, uint32_t mtu, const uint8_t *mac,
+                                   int *ret_index, struct atl_error *err);
     enum atl_code (*remove_link)(void *self, const char *name, struct atl_error *err);
     enum atl_code (*add_address)(void *self, const char *name, const struct sdn_address *address,
                                  struct atl_error *err);

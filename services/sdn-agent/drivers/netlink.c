@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "core/zones/address.h"
 #include "drivers/linux.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
@@ -268,13 +269,15 @@ enum atl_code sdn_linux_read_links(void *host, const char *const *names, struct 
     return ATL_OK;
 }
 
-static enum atl_code create_bridge(void *self, const char *name, uint32_t mtu, int *ret_index,
-                                   struct atl_error *err)
+static enum atl_code create_bridge(void *self, const char *name, uint32_t mtu, const uint8_t *mac,
+                                   int *ret_index, struct atl_error *err)
 {
     char buffer[SDN_REQUEST_MAX];
     struct ifinfomsg *info = NULL;
     struct nlmsghdr *header = sdn_netlink_link_request(buffer, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, &info);
     mnl_attr_put_strz(header, IFLA_IFNAME, name);
+    if (mac != NULL)
+        mnl_attr_put(header, IFLA_ADDRESS, SDN_MAC_BYTES, mac);
     struct nlattr *nest = mnl_attr_nest_start(header, IFLA_LINKINFO);
     mnl_attr_put_strz(header, IFLA_INFO_KIND, "bridge");
     struct nlattr *data = mnl_attr_nest_start(header, IFLA_INFO_DATA);

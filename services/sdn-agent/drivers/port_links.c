@@ -189,7 +189,7 @@ static enum atl_code create_tag_bridge(void *host, const struct sdn_port_step *s
 {
     int index = 0;
     const enum atl_code code =
-        sdn_driver_linux.create_bridge(host, step->name, (uint32_t)step->number, &index, err);
+        sdn_driver_linux.create_bridge(host, step->name, (uint32_t)step->number, NULL, &index, err);
     return code == ATL_OK ? mark_link(host, step->name, err) : code;
 }
 

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 
@@ -89,6 +90,15 @@ bool sdn_mac_from_text(const char *text, uint8_t ret_mac[SDN_MAC_BYTES])
     }
     memcpy(ret_mac, mac, sizeof mac);
     return true;
+}
+
+void sdn_mac_derive(const char *node, const char *name, uint8_t ret_mac[SDN_MAC_BYTES])
+{
+    const uint64_t seed = node != NULL ? atl_fnv64(ATL_FNV64_INIT, node, strlen(node) + 1) : ATL_FNV64_INIT;
+    const uint64_t hash = atl_fnv64_text(seed, name);
+    ret_mac[0] = 0x02; /* locally administered, unicast */
+    for (size_t i = 1; i < SDN_MAC_BYTES; i++)
+        ret_mac[i] = (uint8_t)(hash >> (8 * (i - 1)));
 }
 
 const char *sdn_mac_to_text(const uint8_t mac[SDN_MAC_BYTES], struct atl_arena *arena)

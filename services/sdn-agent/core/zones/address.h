@@ -23,6 +23,12 @@ const char *sdn_address_cidr(const struct sdn_address *address, struct atl_arena
 bool sdn_mac_from_text(const char *text, uint8_t ret_mac[SDN_MAC_BYTES]);
 const char *sdn_mac_to_text(const uint8_t mac[SDN_MAC_BYTES], struct atl_arena *arena);
 
+/*
+ * Derives a fixed address for a bridge. The bridge would otherwise take the lowest address of its ports,
+ * which changes as guests come and go. If `node` is NULL, all nodes get the same address.
+ */
+void sdn_mac_derive(const char *node, const char *name, uint8_t ret_mac[SDN_MAC_BYTES]);
+
 /* Commas, semicolons or blanks separate the items of a list. The list may be NULL. */
 bool sdn_list_has(const char *list, const char *item);
 /* Returns the items, followed by NULL. */

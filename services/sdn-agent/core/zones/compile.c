@@ -6,7 +6,6 @@
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
 #include "core/zones/gateways.h"
-#include "pure/fnv.h"
 
 enum { ETHERNET_MTU = 1500, TAG_BYTES = 4 };
 
@@ -110,7 +109,6 @@ static void compile_zone(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Zo
         sdn_compile_vxlan_zone(compiler, state);
 }
 
-/* A bridge would otherwise take the lowest address of its ports, which changes as guests come and go. */
 static void set_bridge_mac(const struct sdn_compiler *compiler, const Atoll__Sdn__V1__Zone *zone,
                            struct sdn_device *bridge)
 {
@@ -118,14 +116,10 @@ static void set_bridge_mac(const struct sdn_compiler *compiler, const Atoll__Sdn
     if (bridge->is_shared_gateway && zone->settings->mac != NULL &&
         sdn_mac_from_text(zone->settings->mac, bridge->mac))
         return;
-    const uint64_t hash = bridge->is_shared_gateway
-                              ? atl_fnv64_text(ATL_FNV64_INIT, zone->id)
-                              : atl_fnv64_text(atl_fnv64(ATL_FNV64_INIT, compiler->site->node,
-                                                         strlen(compiler->site->node) + 1),
-                                               bridge->name);
-    bridge->mac[0] = 0x02;
-    for (size_t i = 1; i < SDN_MAC_BYTES; i++)
-        bridge->mac[i] = (uint8_t)(hash >> (8 * (i - 1)));
+    if (bridge->is_shared_gateway)
+        sdn_mac_derive(NULL, zone->id, bridge->mac);
+    else
+        sdn_mac_derive(compiler->site->node, bridge->name, bridge->mac);
 }
 
 static void compile_vnet(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Vnet *vnet)
