@@ -44,6 +44,7 @@ static bool is_in_use(const char *address, struct atl_arena *arena)
 {
     const char *group = atl_arena_format(arena, "/dev/vfio/%" PRId64, compute_host_iommu_group(address));
     ATL_CLOSE_AT_EXIT int fd = open(group, O_RDWR | O_CLOEXEC);
+    /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
     return fd < 0 && errno == EBUSY;
 }
 

@@ -45,7 +45,7 @@ struct part {
 
 struct storage_lister {
     struct atl_pool *pool;
-    LIST_HEAD(, part) parts;
+    LIST_HEAD(part_list, part) parts;
     uint32_t turn;
 };
 

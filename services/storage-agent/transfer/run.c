@@ -154,6 +154,7 @@ static enum atl_code run_in_helper(struct run_op *op, struct atl_arena *arena, s
     ATL_CLOSE_AT_EXIT int errors_end = errors[0];
     if (!has_pipes) {
         atl_close_ptr(&output[1]);
+        /* cppcheck-suppress resourceLeak ; cppcheck does not know cleanup attributes */
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));
     }
     int *fds = atl_arena_array(arena, int, 3 + run->fd_count);
