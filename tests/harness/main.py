@@ -46,13 +46,20 @@ levels:
 Logs are in build/logs. tests/bench/run runs the benchmarks."""
 
 
+def prepare_level(report: Report, level: str) -> bool:
+    """The random simulations and the lives of guests run the release."""
+    if level in ("sim", "testbed") and not build(report, "release", targets=["programs"]):
+        return False
+    return level in ("bus", "sim") or make_guest_images(report)
+
+
 def run_ctest_level(report: Report, level: str, folder: str) -> None:
     names = [name for name in ctests.list_tests(folder) if name.startswith(level + ".")]
     if not names:
         report.add(level, False, 0, why=f"no test has the label {level}")
     elif level in QUICK_LEVELS:
         ctests.run_quick_tests(report, folder, names)
-    elif install_packages(report, "long") and (level in ("bus", "sim") or make_guest_images(report)):
+    elif install_packages(report, "long") and prepare_level(report, level):
         ctests.run_node_tests(report, folder, names)
 
 

@@ -10,6 +10,7 @@ import time
 import unittest
 
 PROGRAM = os.path.join(os.environ.get("ATL_BIN", "build/dev/bin"), "atoll-simulate")
+RELEASE = os.path.join(os.path.dirname(__file__), "..", "..", "build", "release", "bin", "atoll-simulate")
 FULL = os.environ.get("ATL_FULL") == "1"
 SEED = int(os.environ.get("ATL_SEED", "0")) or int(time.time()) % 1000000 * 100000
 SEEDS = os.environ.get("ATL_SEEDS", "4000" if FULL else "1000")
@@ -18,10 +19,17 @@ STEPS = os.environ.get("ATL_STEPS", "10000" if FULL else "4000")
 
 class Random(unittest.TestCase):
     def test_nothing_breaks(self):
+        self.simulate(RELEASE, SEEDS)
+
+    def test_the_sanitizers_find_nothing(self) -> None:
+        """They make the simulator many times slower, so only the full run gives them all seeds."""
+        self.simulate(PROGRAM, SEEDS if FULL else str(max(int(SEEDS) // 10, 1)))
+
+    def simulate(self, program: str, seeds: str) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            run = subprocess.run([os.path.abspath(PROGRAM), "--steps", STEPS, "--batch", str(SEED), SEEDS], cwd=folder,
+            run = subprocess.run([os.path.abspath(program), "--steps", STEPS, "--batch", str(SEED), seeds], cwd=folder,
                                  capture_output=True, text=True)
-            print(f"ATL_SEED={SEED} ATL_SEEDS={SEEDS} ATL_STEPS={STEPS}: {run.stdout}")
+            print(f"ATL_SEED={SEED} ATL_SEEDS={seeds} ATL_STEPS={STEPS}: {run.stdout}")
             scenarios = ""
             for name in sorted(os.listdir(folder))[:1]:
                 with open(os.path.join(folder, name), encoding="utf-8") as text:
