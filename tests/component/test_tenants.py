@@ -191,8 +191,13 @@ class Tenants(unittest.TestCase):
         self.run_task(self.admin, "post", "qemu", vmid=200)
 
     def test_only_the_first_volume_of_an_id_reserves_it_for_a_tenant(self) -> None:
-        for rest, name in ((self.ann, "vm-210-disk-0.raw"), (self.bob, "vm-210-disk-1.raw")):
-            rest.post(self.env.path("storage/local/content"), vmid=210, filename=name, size="1M")
+        content = self.env.path("storage/local/content")
+        for name in ("vm-210-disk-0.raw", "vm-210-disk-1.raw"):
+            self.ann.post(content, vmid=210, filename=name, size="1M")
+        self.denied(lambda: self.bob.post(content, vmid=210, filename="vm-210-disk-2.raw", size="1M"))
+        self.admin.post(content, vmid=211, filename="vm-211-disk-0.raw", size="1M")
+        self.bob.post(content, vmid=211, filename="vm-211-disk-1.raw", size="1M")
+        self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=211, pool="bob"))
         self.denied(lambda: self.run_task(self.bob, "post", "qemu", vmid=210, pool="bob"))
         self.run_task(self.ann, "post", "qemu", vmid=210, pool="ann")
 

@@ -47,8 +47,25 @@ static void on_searched(struct storage_search *search)
     storage_job_submit(claim->job, claim->act);
 }
 
+/* The owners of an id would get the new volume with their next guest. */
+static enum atl_code check_owners(struct storage_job *job, uint32_t vmid)
+{
+    const struct atl_file *file =
+        atl_tree_cache_get(job->agent->tree_cache, atl_retired_path(vmid, &job->arena));
+    const struct atl_retired record = atl_retired_read(file != NULL ? file->bytes : NULL, &job->arena);
+    if (record.owners.count == 0 || atl_list_has(&record.owners, atl_request_principal(job->request)->user))
+        return ATL_OK;
+    return atl_fail(&job->err, ATL_E_DENIED, "vmid",
+                    "id %" PRIu32 " is reserved for another user; choose another id", vmid);
+}
+
 void storage_claim_submit(struct storage_job *job, uint32_t vmid, void (*act)(struct storage_job *job))
 {
+    job->code = check_owners(job, vmid);
+    if (job->code != ATL_OK) {
+        storage_job_fail(job);
+        return;
+    }
     job->claim = atl_arena_new(&job->arena, struct storage_claim);
     *job->claim = (struct storage_claim){.search = {.agent = job->agent,
                                                     .arena = &job->arena,

@@ -53,7 +53,8 @@ bool storage_id_has_guest(const struct storage_agent *agent, uint32_t vmid);
 
 /*
  * Submits a job that allocates a volume for an id without a guest. If nothing has the id yet, the caller
- * becomes its owner, and so may create the guest. Sets job->finish and job->claim.
+ * becomes its owner, and so may create the guest. The job fails if the id has other owners. Sets job->finish
+ * and job->claim.
  */
 void storage_claim_submit(struct storage_job *job, uint32_t vmid, void (*act)(struct storage_job *job));
 
