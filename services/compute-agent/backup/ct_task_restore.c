@@ -164,8 +164,10 @@ static enum atl_code commit_files(struct compute_ct_task *worker, struct atl_err
     txn.patient = true;
     atl_txn_compare(&txn, worker->guest.file.path, worker->guest.file.revision);
     atl_txn_put(&txn, worker->guest.file.path, text.data, text.length);
-    if (firewall != NULL)
+    if (firewall != NULL) {
+        atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
         atl_txn_put(&txn, atl_firewall_path(worker->vmid, &worker->arena), firewall, strlen(firewall));
+    }
     enum atl_code code = atl_task_bus(worker->task, &bus, err);
     return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &worker->guest.file.revision, err) : code;
 }

@@ -191,6 +191,7 @@ static void write_firewall(struct compute_vm_task *worker)
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     txn.patient = true;
+    atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
     atl_txn_put(&txn, atl_firewall_path(worker->spec->vmid, &worker->arena), text, strlen(text));
     if (atl_txn_send_wait(worker->bus, &txn, 0, &revision, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot restore the firewall rules: %s", error.text);
