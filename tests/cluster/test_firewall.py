@@ -283,6 +283,8 @@ class Firewall(VnetCase):
         self.assertEqual(use("IN ACCEPT -dport 22\nIN DROP -p tcp -dport 22\n", "protected"), ["silent", "refused"])
         self.assertEqual(use("IN DROP -p tcp -dprot 22\n", "error"), ["silent", "refused"])
         self.assertEqual(self.rest.get(f"{WEB}/status")["faults"], ["firewall/201.fw:5: '-dprot': unknown option"])
+        added = self.testbed.atoll(2, "firewall", "ct-rule-add", "201", "--type", "in", "--action", "DROP", "--enable", "1")
+        self.assertIn("the change may not be in force", added.stderr)
         self.testbed.kill(1, "sdn-agent")
         wait_for_api("the agent", 30, lambda: self.rest.get(f"{WEB}/status"))
         self.assertEqual([self.connect("10.30.0.1", port) for port in (22, 80)], ["silent", "refused"])
@@ -380,6 +382,7 @@ class Firewall(VnetCase):
         self.wait_to_reach(204, answer["source"])
         self.assertTrue(self.reaches(204, "10.77.0.50"))
         self.assertFalse(self.reaches(205, answer["dest"]))
+        self.assertIn("DROP at guest 204", self.explain(205, answer["dest"], proto="icmp")["message"])
         self.add_rule(place, "ACCEPT", source="+sdn/guest-ipam-205")
         self.rest.put(f"{place}/options", ipfilter=1)
         self.assertTrue(self.reaches(205, answer["dest"]))
@@ -423,6 +426,8 @@ class Firewall(VnetCase):
         self.container(1, 212, net)
         for sender, port in ((211, 8006), (211, 2379), (212, 8100)):
             self.assertEqual(verdicts(sender, "n2", "10.77.0.2", port), ("silent", "DROP"))
+        for address in ("10.22.0.1", "10.77.0.1"):
+            self.assertEqual(verdicts(211, address, address, 8006), ("silent", "DROP"))
         self.addCleanup(self.clear_rules, CLUSTER)
         self.add_rule(CLUSTER, "ACCEPT", source="10.22.0.0/24", proto="tcp", dport="7,8006")
         self.assertEqual([verdicts(211, "n2", "10.77.0.2", port) for port in (8006, 7)],
@@ -513,6 +518,8 @@ class Firewall(VnetCase):
         wait_for_api("the login", 10, lambda: ann.login("ann@pve", "a long password") or True)
         wait_for_api("the rights", 10, lambda: ann.post(f"{WEB}/aliases", name="home", cidr="192.0.2.1") is None)
         self.assertEqual(ann.get(f"{CLUSTER}/explain", to=201, dport=22, **{"from": "192.0.2.1"})["verdict"], "DROP")
+        self.assertIn("guest 202", str(self.explain(201, "10.30.0.2", proto="icmp")))
+        self.assertNotIn("guest 202", str(ann.get(f"{CLUSTER}/explain", to="10.30.0.2", proto="icmp", **{"from": 201})))
         self.assertEqual(ann.get("/nodes/n1/network", type="any_bridge"), [])
         self.rest.put("/access/acl", path="/sdn/zones/localnetwork/vmbr0/5", roles="PVESDNUser", users="ann@pve")
         wait_for("the bridge", 10, lambda: [row["iface"] for row in ann.get("/nodes/n1/network", type="bridge")] == ["vmbr0"])

@@ -1,4 +1,5 @@
 /* Changes a file in one transaction with the files that refer to it, unless that locks the caller out. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
@@ -12,6 +13,7 @@ enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CL
 struct change_op {
     struct sdn_firewall *firewall;
     struct atl_request *request;
+    const ProtobufCMessage *input;
 };
 
 static void compare_file(const struct sdn *sdn, const char *path, struct atl_txn *txn)
@@ -172,8 +174,7 @@ static enum atl_code check_named_sets(const struct change_op *op, const struct s
             continue;
         const char *lack = sdn_fw_set_lack(op->firewall->sdn, op->request, text + 1);
         if (lack != NULL)
-            return atl_fail(err, ATL_E_DENIED, sdn_fw_keys[key], "%s: the set %s needs %s", sdn_fw_keys[key],
-                            text, lack);
+            return atl_fail(err, ATL_E_DENIED, sdn_fw_keys[key], "the set %s needs %s", text, lack);
     }
     return ATL_OK;
 }
@@ -213,10 +214,22 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
     return put_file(firewall->sdn, opened.file, txn, err);
 }
 
+/* A faulty rule keeps the last good rules of a port, and so also holds back the changes of other rules. */
+static void warn_of_kept_rules(const struct sdn_firewall *firewall, struct atl_request *request,
+                               const ProtobufCMessage *input)
+{
+    const char *text =
+        atl_message_text(atl_request_rpc(request)->input, input, "vmid", atl_request_arena(request));
+    const unsigned long vmid = text != NULL ? strtoul(text, NULL, 10) : 0;
+    for (const struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
+        if (port->port.vmid == vmid && port->fault != NULL)
+            atl_request_warn(request, "net%" PRIu32 ": the change may not be in force, because of %s",
+                             port->port.nic, port->fault);
+}
+
 static void answer_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    (void)input;
-    (void)user;
+    warn_of_kept_rules(user, request, input);
     atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
 }
 
@@ -226,14 +239,14 @@ static void on_stored(const struct atl_error *error, const struct atl_errors *er
     if (error != NULL)
         atl_request_fail(op->request, error, errors);
     else
-        sdn_fw_after_load(op->firewall, op->request, NULL, answer_change);
+        sdn_fw_after_load(op->firewall, op->request, op->input, answer_change);
 }
 
 void sdn_fw_rpc_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const struct atl_rpc *rpc = atl_request_rpc(request);
     struct change_op *op = atl_arena_new(atl_request_arena(request), struct change_op);
-    *op = (struct change_op){.firewall = user, .request = request};
+    *op = (struct change_op){.firewall = user, .request = request, .input = input};
     const struct atl_edit edit = {
         .request = request, .input = input, .make = make_change, .finish = on_stored, .user = op};
     if (strstr(rpc->name, ".Rules.Create") != NULL && !atl_message_given(rpc->input, input, "enable"))

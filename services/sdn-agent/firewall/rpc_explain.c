@@ -1,8 +1,10 @@
 /* Finds the two ends of a connection that a user asks about. */
 #include <string.h>
 
+#include "addresses/state.h"
 #include "atoll/firewall/v1/firewall.msg.h"
 #include "core/firewall/explain.h"
+#include "core/firewall/receiver.h"
 #include "firewall/state.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
@@ -101,6 +103,20 @@ static enum atl_code find_end(const struct query *query, const char *text, struc
     return find_guest(query, text, end, err);
 }
 
+/* Replaces an address with its guest or node. It stays an address if the user may not see these. */
+static void resolve_receiver(const struct query *query, const char *address, struct sdn_fw_end ends[2])
+{
+    struct sdn *sdn = query->firewall->sdn;
+    struct sdn_fw_end found;
+    const struct sdn_guest_nics nics = sdn_zones_nics(sdn, query->arena);
+    const char *name = sdn_fw_find_receiver(&ends[0], address, sdn_addresses_reservations(sdn->addresses),
+                                            &nics, query->arena);
+    if (name == NULL || find_end(query, name, &found, NULL) != ATL_OK)
+        return;
+    ends[1] = found;
+    ends[1].addresses = address;
+}
+
 /* The owner of a guest may see the rules of its groups, but not those of the cluster, nodes and vnets. */
 static void hide_foreign_rules(const struct query *query, Atoll__Firewall__V1__Explanation *answer)
 {
@@ -136,6 +152,8 @@ void sdn_fw_rpc_explain(struct atl_request *request, const ProtobufCMessage *inp
         code = find_end(&query, params->to, &ends[1], &err);
     if (code == ATL_OK && ends[0].node_name == NULL && ends[1].node_name == NULL)
         code = atl_fail(&err, ATL_E_INVALID, "to", "name a guest or a node as the sender or the receiver");
+    if (code == ATL_OK && ends[0].guest != NULL && ends[1].node_name == NULL && params->dest == NULL)
+        resolve_receiver(&query, params->to, ends);
     if (code == ATL_OK)
         code = sdn_fw_explain(params, ends, &query.firewall->names, query.arena, &answer, &err);
     if (code != ATL_OK) {
@@ -143,5 +161,8 @@ void sdn_fw_rpc_explain(struct atl_request *request, const ProtobufCMessage *inp
         return;
     }
     hide_foreign_rules(&query, &answer);
+    if (ends[1].node_name == NULL && strcmp(answer.verdict, "ACCEPT") == 0)
+        answer.message = atl_arena_format(query.arena, "%s A firewall at %s may still refuse it.",
+                                          answer.message, answer.dest);
     atl_request_reply(request, &answer.base);
 }
