@@ -23,7 +23,9 @@ IMAGES = Path(TOP, "build", "guest")
 BOOT, ROOT = IMAGES / "debian-boot.raw", IMAGES / "debian-root.qcow2"
 PACKAGES = ("linux-image-cloud-amd64,systemd-sysv,udev,dbus,ifupdown,isc-dhcp-client,iproute2,openssh-server,login,sudo,"
             "cloud-init,qemu-guest-agent")
-SYSLINUX = "DEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND root=LABEL=root rw console=ttyS0 quiet\n"
+# TCG translates a library again for each address, so random addresses double the time of the boot.
+SYSLINUX = ("DEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n"
+            " APPEND root=LABEL=root rw console=ttyS0 quiet norandmaps mitigations=off init_on_alloc=0\n")
 
 
 def build_images() -> None:
@@ -66,7 +68,7 @@ class DebianVm(unittest.TestCase):
         for image in (BOOT, ROOT):
             cls.rest.wait(cls.rest.upload(env.name, "local", "import", str(image), lambda *_: None), LIMIT_S)
         cls.rest.wait(cls.rest.post(
-            env.path("qemu"), vmid=300, name="first", memory=768, cores=2, ostype="l26", agent=1, serial0="socket",
+            env.path("qemu"), vmid=300, name="first", memory=768, ostype="l26", agent=1, serial0="socket",
             boot="order=virtio0", scsihw="virtio-scsi-single", virtio0=f"local:0,import-from=local:import/{BOOT.name}",
             scsi0=f"local:0,import-from=local:import/{ROOT.name}", scsi1="local:cloudinit,format=qcow2",
             net0="virtio,bridge=vmbr0", ipconfig0="ip=dhcp", ciuser="somebody", cipassword=PASSWORD, ciupgrade=0,
