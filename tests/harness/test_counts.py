@@ -74,7 +74,7 @@ class Failures(unittest.TestCase):
 
 
 class Parts(unittest.TestCase):
-    costs = {name: schedule.Cost(seconds, number % 3 == 0)
+    costs = {name: schedule.Cost(seconds, number % 3 == 0 and name not in schedule.BACKGROUND)
              for number, (name, seconds) in enumerate(results.read_durations().items())}
     sources = {name: f"tests/{name}.py" for name in schedule.FOLDERS}
 
