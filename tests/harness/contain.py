@@ -5,6 +5,7 @@ usage: contain.py TIMEOUT_S COMMAND...      A test that leaves something behind 
 
 Other nodes and tests may run on the machine, so this program compares no lists of the whole machine. The test's processes
 stay its descendants, its mounts lie in a namespace of its own, and its processes show which cgroups and devices it uses.
+A loop device belongs to the test if the test mounts it, or if only the test's nodes can see its file.
 """
 import contextlib
 import ctypes
@@ -48,6 +49,16 @@ def loop_identity(name: str) -> str:
     return file and (read(f"/sys/block/{name}/diskseq").strip() or file)
 
 
+def has_private_file(loop: str, pid: int) -> bool:
+    """Returns whether the file of a loop device exists in the mount namespace of a process, but not on the machine."""
+    path = read(f"/sys/block/{loop}/loop/backing_file").strip()
+    if not path or os.path.exists(path) or not os.path.isfile(f"/proc/{pid}/root{path}"):
+        return False
+    devices = subprocess.run(["losetup", "-n", "-O", "NAME", "-j", f"/proc/{pid}/root{path}"], capture_output=True, text=True,
+                             check=False).stdout  # the node of another test may have a file with the same path
+    return f"/dev/{loop}" in devices.split()
+
+
 def cgroup_names() -> set[str]:
     return {os.path.basename(folder.rstrip("/")) for folder in cleanup.cgroups()}
 
@@ -88,6 +99,9 @@ class Resources:
         for pid in namespaces.values():
             for name in re.findall(r" - \S+ /dev/(loop\d+) ", read(f"/proc/{pid}/mountinfo")):
                 self.loop_devices.add((name, loop_identity(name)))
+        for name, identity in loop_devices() - self.old_loops - self.loop_devices:
+            if any(has_private_file(name, pid) for pid in namespaces.values()):
+                self.loop_devices.add((name, identity))
 
     def cgroups(self) -> list[str]:
         return [folder for folder in cleanup.cgroups()

@@ -17,6 +17,10 @@ mkdir mounted; mount "$(cat device)" mounted; fsfreeze --freeze mounted
 setsid sleep 600 >/dev/null 2>&1 & echo $! >pid
 mkdir "$CGROUP"; echo $! >"$CGROUP/cgroup.procs"
 """
+LEAVE_DEVICE_OF_NODE = """
+mkdir node; unshare --mount sh -ec 'mount -t tmpfs node node; truncate -s 1M node/data; losetup --find --show node/data >device
+sleep 600 >/dev/null 2>&1 &'
+"""
 
 
 class Contain(unittest.TestCase):
@@ -44,6 +48,12 @@ class Contain(unittest.TestCase):
         self.assertEqual(subprocess.check_output(["losetup", "-j", self.folder / "image"]), b"")
         self.assertFalse(os.path.exists(f"/proc/{pid}") or os.path.exists(self.cgroup))
         self.assertIsNone(bystander.poll())
+
+    def test_a_loop_device_of_a_node_is_found_without_a_mount(self) -> None:
+        code, output = self.run_test(LEAVE_DEVICE_OF_NODE)
+        self.assertEqual(code, 1)
+        self.assertIn(f"loop device {(self.folder / 'device').read_text().strip()}", output)
+        self.assertNotIn("cannot remove", output)
 
     def test_the_exit_code_stays_and_a_process_may_end_late(self) -> None:
         self.assertEqual(self.run_test("sleep 0.3 & exit 77", leave_s=600), (77, ""))

@@ -15,7 +15,6 @@ from world import LIMIT_S, CtWorld, VmWorld, World
 # Beside the strict storage: a thin one, and one without snapshots.
 PLUGINS = {"thin": "loop", "plain": "group"}
 COMPARED, TRACKED = "incremental transfer, by comparing digests\n", "incremental transfer\n"
-DETACH = "find /srv -name data -exec losetup -n -O NAME -j {} ';' | xargs -r losetup -d"
 SEEDS = itertools.count()
 
 
@@ -28,8 +27,6 @@ def tell(world: World, life: Life, story: str) -> Life:
 
 
 def add_storages(storages: Folders) -> None:
-    for node in (1, 2):  # loop devices outlive the nodes
-        storages.clean_up.callback(storages.testbed.exec, node, "sh", "-c", DETACH, check=False)
     for name, program in PLUGINS.items():
         storages.testbed.rest(1).post("/storage", storage=name, content="images,rootdir",
                                       **{**storages.settings(name), "program": program})

@@ -17,6 +17,7 @@ from .deploy import Node, NodeError, certs, cleanup, envfile, guests, new_passwo
 from .host_lock import host_lock
 from .namespaces import Switch
 from .paths import BUILD, LIBVIRT_CACHE, TOP
+from .plugins import detach_devices
 from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
 from .wait import wait_until
 
@@ -374,6 +375,7 @@ class Testbed:
                 self.resume(i)
             self.node(i).down(releases_locks=False)  # the last nodes have no quorum
         self.switch.remove()
+        detach_devices(self.state_dir)
         for _ in range(50):
             shutil.rmtree(self.run_dir, ignore_errors=True)
             shutil.rmtree(self.state_dir, ignore_errors=True)
