@@ -74,9 +74,7 @@ static enum atl_code check_repository(const struct atl_pbs_repository *repositor
 enum atl_code atl_pbs_client_new(const struct atl_pbs_repository *repository,
                                  struct atl_pbs_client **ret_client, struct atl_error *err)
 {
-    enum atl_code code = check_repository(repository, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_repository(repository, err));
     struct atl_pbs_client *client = atl_new0(struct atl_pbs_client);
     struct atl_arena *arena = &client->arena;
     const char *server = repository->server + (repository->server[0] == '[');
@@ -219,10 +217,7 @@ static enum atl_code run_exchange(struct atl_pbs_client *client, const struct at
 {
     const struct atl_pbs_repository *repository = &client->repository;
     write_request(repository, call, headers, &exchange->request);
-    enum atl_code code =
-        atl_pbs_connect(client->tls, repository, exchange->deadline, &exchange->connection, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_connect(client->tls, repository, exchange->deadline, &exchange->connection, err));
     if (!atl_pbs_connection_queue(exchange->connection, exchange->request.data, exchange->request.length))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot send to the backup server %s",
                         repository->server);
@@ -304,8 +299,8 @@ enum atl_code atl_pbs_client_call(struct atl_pbs_client *client, const struct at
                                   struct json_object **ret_data, struct atl_error *err)
 {
     ATL_CLEANUP(exchange_done) struct exchange exchange = {.deadline = make_deadline(client)};
-    enum atl_code code = run_authenticated(client, call, "Connection: close\r\n", &exchange, err);
-    return code == ATL_OK ? read_data(&exchange, ret_data, err) : code;
+    ATL_TRY(run_authenticated(client, call, "Connection: close\r\n", &exchange, err));
+    return read_data(&exchange, ret_data, err);
 }
 
 enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *client, const char *kind, const char *protocol,
@@ -319,9 +314,7 @@ enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *client, const char *
     atl_pbs_query_add(&query, "store", client->repository.datastore);
     atl_pbs_query_add_place(&query, client, snapshot);
     struct atl_pbs_call call = {.method = "GET", .path = kind, .query = query.data};
-    enum atl_code code = run_authenticated(client, &call, headers, &exchange, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(run_authenticated(client, &call, headers, &exchange, err));
     if (exchange.status != 101)
         return atl_pbs_http_fail(exchange.status, &exchange.body, err);
     atl_buf_add(early, exchange.body.data, exchange.body.length);

@@ -20,10 +20,10 @@ static enum atl_code call_for_list(struct atl_pbs_client *client, const char *me
                                    const struct atl_buf *query, struct json_object **list,
                                    struct atl_error *err)
 {
-    enum atl_code code = call_datastore(client, method, path, query, list, err);
-    if (code == ATL_OK && !json_object_is_type(*list, json_type_array))
+    ATL_TRY(call_datastore(client, method, path, query, list, err));
+    if (!json_object_is_type(*list, json_type_array))
         return atl_fail(err, ATL_E_IO, NULL, "the backup server did not answer '%s' with a list", path);
-    return code;
+    return ATL_OK;
 }
 
 static const char *copy_text(struct atl_arena *arena, struct json_object *object, const char *name)
@@ -50,11 +50,10 @@ enum atl_code atl_pbs_get_status(struct atl_pbs_client *client, struct atl_pbs_s
                                  struct atl_error *err)
 {
     ATL_PBS_JSON_AT_EXIT struct json_object *data = NULL;
-    enum atl_code code = call_datastore(client, "GET", "status", &(struct atl_buf){0}, &data, err);
-    if (code == ATL_OK)
-        *ret_status =
-            (struct atl_pbs_status){get_size(data, "total"), get_size(data, "used"), get_size(data, "avail")};
-    return code;
+    ATL_TRY(call_datastore(client, "GET", "status", &(struct atl_buf){0}, &data, err));
+    *ret_status =
+        (struct atl_pbs_status){get_size(data, "total"), get_size(data, "used"), get_size(data, "avail")};
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_list_namespaces(struct atl_pbs_client *client, struct atl_arena *arena,
@@ -63,9 +62,7 @@ enum atl_code atl_pbs_list_namespaces(struct atl_pbs_client *client, struct atl_
     ATL_BUF_AT_EXIT struct atl_buf query = {0};
     ATL_PBS_JSON_AT_EXIT struct json_object *list = NULL;
     atl_pbs_query_add(&query, "parent", atl_pbs_client_repository(client)->ns);
-    enum atl_code code = call_for_list(client, "GET", "namespace", &query, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_for_list(client, "GET", "namespace", &query, &list, err));
     size_t length = json_object_array_length(list), count = 0;
     const char **names = atl_arena_array(arena, const char *, length + 1);
     for (size_t i = 0; i < length; i++) {
@@ -94,13 +91,12 @@ static enum atl_code create_namespace(struct atl_pbs_client *client, const char 
         return ATL_OK;
     const char *slash = strrchr(ns, '/');
     ATL_FREE_AT_EXIT char *parent = slash ? atl_strndup(ns, (size_t)(slash - ns)) : NULL;
-    enum atl_code code = parent ? create_namespace(client, parent, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (parent)
+        ATL_TRY(create_namespace(client, parent, err));
     ATL_BUF_AT_EXIT struct atl_buf query = {0};
     atl_pbs_query_add(&query, "name", slash ? slash + 1 : ns);
     atl_pbs_query_add(&query, "parent", parent);
-    code = call_datastore(client, "POST", "namespace", &query, NULL, err);
+    enum atl_code code = call_datastore(client, "POST", "namespace", &query, NULL, err);
     /* Another node may have created it meanwhile. */
     return code == ATL_E_INVALID && has_namespace(client, ns) ? ATL_OK : code;
 }
@@ -118,9 +114,7 @@ enum atl_code atl_pbs_list_groups(struct atl_pbs_client *client, struct atl_aren
     ATL_BUF_AT_EXIT struct atl_buf query = {0};
     ATL_PBS_JSON_AT_EXIT struct json_object *list = NULL;
     atl_pbs_query_add_place(&query, client, NULL);
-    enum atl_code code = call_for_list(client, "GET", "groups", &query, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_for_list(client, "GET", "groups", &query, &list, err));
     size_t length = json_object_array_length(list), count = 0;
     struct atl_pbs_group_info *groups = atl_arena_array(arena, struct atl_pbs_group_info, length + 1);
     for (size_t i = 0; i < length; i++) {
@@ -178,9 +172,7 @@ enum atl_code atl_pbs_list_snapshots(struct atl_pbs_client *client, const char *
     atl_pbs_query_add_place(&query, client, NULL);
     atl_pbs_query_add(&query, "backup-type", type);
     atl_pbs_query_add(&query, "backup-id", id);
-    enum atl_code code = call_for_list(client, "GET", "snapshots", &query, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_for_list(client, "GET", "snapshots", &query, &list, err));
     size_t length = json_object_array_length(list), count = 0;
     struct atl_pbs_snapshot_info *snapshots =
         atl_arena_array(arena, struct atl_pbs_snapshot_info, length + 1);
@@ -221,10 +213,9 @@ enum atl_code atl_pbs_get_notes(struct atl_pbs_client *client, const struct atl_
                                 struct atl_buf *notes, struct atl_error *err)
 {
     ATL_PBS_JSON_AT_EXIT struct json_object *data = NULL;
-    enum atl_code code = call_attribute(client, snapshot, "notes", NULL, &data, err);
-    if (code == ATL_OK)
-        atl_buf_text(notes, json_object_is_type(data, json_type_string) ? json_object_get_string(data) : "");
-    return code;
+    ATL_TRY(call_attribute(client, snapshot, "notes", NULL, &data, err));
+    atl_buf_text(notes, json_object_is_type(data, json_type_string) ? json_object_get_string(data) : "");
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_set_notes(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
@@ -237,10 +228,9 @@ enum atl_code atl_pbs_get_protected(struct atl_pbs_client *client, const struct 
                                     bool *ret_protected, struct atl_error *err)
 {
     ATL_PBS_JSON_AT_EXIT struct json_object *data = NULL;
-    enum atl_code code = call_attribute(client, snapshot, "protected", NULL, &data, err);
-    if (code == ATL_OK)
-        *ret_protected = json_object_get_boolean(data);
-    return code;
+    ATL_TRY(call_attribute(client, snapshot, "protected", NULL, &data, err));
+    *ret_protected = json_object_get_boolean(data);
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_set_protected(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
@@ -290,9 +280,7 @@ enum atl_code atl_pbs_prune_group(struct atl_pbs_client *client, const struct at
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (values[i])
             atl_pbs_query_add_int(&query, names[i], values[i]);
-    enum atl_code code = call_for_list(client, "POST", "prune", &query, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_for_list(client, "POST", "prune", &query, &list, err));
     size_t length = json_object_array_length(list), count = 0;
     struct atl_pbs_prune_mark *marks = atl_arena_array(arena, struct atl_pbs_prune_mark, length + 1);
     for (size_t i = 0; i < length; i++) {

@@ -168,9 +168,7 @@ enum atl_code atl_pbs_connect(SSL_CTX *tls, const struct atl_pbs_repository *rep
                               struct atl_pbs_connection **ret_connection, struct atl_error *err)
 {
     int fd = -1;
-    enum atl_code code = connect_socket(repository, deadline, &fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(connect_socket(repository, deadline, &fd, err));
     struct atl_pbs_connection *connection = atl_new0(struct atl_pbs_connection);
     connection->fd = fd;
     connection->tls = SSL_new(tls);
@@ -179,6 +177,7 @@ enum atl_code atl_pbs_connect(SSL_CTX *tls, const struct atl_pbs_repository *rep
     BIO_set_data(output, connection);
     BIO_set_init(output, 1);
     SSL_set_bio(connection->tls, input, output);
+    enum atl_code code = ATL_OK;
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(connection->tls), repository->server) != 1) {
         ATL_FREE_AT_EXIT char *name = atl_strdup(repository->server);
         SSL_set_tlsext_host_name(connection->tls, name);

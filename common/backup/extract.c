@@ -308,16 +308,15 @@ enum atl_code atl_extractor_end(struct atl_extractor *extractor, const struct at
 
 enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK && extractor->folder_count > 0) {
+    while (extractor->folder_count > 0) {
         const struct atl_pxar_entry *entry = &extractor->folders[--extractor->folder_count];
         free(extractor->path);
         extractor->path = atl_strdup(entry->path);
         ATL_CLOSE_AT_EXIT int fd = open_folder(extractor, entry->path, strlen(entry->path), false);
         if (fd < 0 || !set_attributes(extractor, fd, entry))
-            code = fail_entry(extractor, "set the owner or mode of", extractor->options.is_template, err);
+            ATL_TRY(fail_entry(extractor, "set the owner or mode of", extractor->options.is_template, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 int atl_extractor_file(const struct atl_extractor *extractor)
@@ -355,7 +354,8 @@ void atl_extractor_free(struct atl_extractor **extractor)
 static enum atl_code extract_entry(struct atl_extractor *extractor, struct atl_pxar_reader *reader,
                                    const struct atl_pxar_entry *entry, uint8_t *buffer, struct atl_error *err)
 {
-    enum atl_code code = atl_extractor_begin(extractor, entry, err);
+    ATL_TRY(atl_extractor_begin(extractor, entry, err));
+    enum atl_code code = ATL_OK;
     for (uint64_t offset = 0; code == ATL_OK && offset < entry->size && !is_deferred(extractor, entry);) {
         size_t size = 0;
         code = atl_pxar_read(reader, buffer, BUFFER_BYTES, &size, err);
@@ -371,11 +371,8 @@ static enum atl_code copy_target(struct atl_extractor *extractor, const struct a
 {
     ATL_PXAR_READER_AT_EXIT struct atl_pxar_reader *other = atl_pxar_reader_copy(reader);
     const struct atl_pxar_entry *target = NULL;
-    enum atl_code code = atl_pxar_seek(other, link->link, err);
-    if (code == ATL_OK)
-        code = atl_pxar_next(other, &target, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pxar_seek(other, link->link, err));
+    ATL_TRY(atl_pxar_next(other, &target, err));
     if (target == NULL || target->kind != ATL_PXAR_FILE)
         return atl_fail(err, ATL_E_INVALID, NULL, "the target of the hard link '%.200s' is not a file",
                         link->path);
@@ -398,23 +395,24 @@ enum atl_code atl_pxar_extract(struct atl_pxar_reader *reader, int folder_fd,
     ATL_EXTRACTOR_AT_EXIT struct atl_extractor *extractor = atl_extractor_new(folder_fd, options);
     ATL_FREE_AT_EXIT uint8_t *buffer = atl_realloc(NULL, BUFFER_BYTES);
     const struct atl_pxar_entry *next = NULL;
-    enum atl_code code = atl_pxar_next(reader, &next, err);
-    if (code != ATL_OK || next == NULL)
-        return code;
+    ATL_TRY(atl_pxar_next(reader, &next, err));
+    if (next == NULL)
+        return ATL_OK;
     ATL_FREE_AT_EXIT char *prefix = prefix_of(next);
     const size_t length = strlen(prefix);
     const bool is_single = next->kind != ATL_PXAR_FOLDER;
-    while (code == ATL_OK && next != NULL) {
+    while (next != NULL) {
         struct atl_pxar_entry entry = *next;
         const bool is_link = entry.kind == ATL_PXAR_HARDLINK;
         const bool is_copy = is_link && (is_single || strncmp(entry.link, prefix, length) != 0);
         entry.path += strnlen(entry.path, length);
         if (is_link && !is_copy)
             entry.link += length;
-        code = is_copy ? copy_target(extractor, reader, &entry, buffer, err)
-                       : extract_entry(extractor, reader, &entry, buffer, err);
-        if (code == ATL_OK)
-            code = atl_pxar_next(reader, &next, err);
+        if (is_copy)
+            ATL_TRY(copy_target(extractor, reader, &entry, buffer, err));
+        else
+            ATL_TRY(extract_entry(extractor, reader, &entry, buffer, err));
+        ATL_TRY(atl_pxar_next(reader, &next, err));
     }
-    return code == ATL_OK ? atl_extractor_finish(extractor, err) : code;
+    return atl_extractor_finish(extractor, err);
 }

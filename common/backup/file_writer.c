@@ -74,20 +74,18 @@ static enum atl_code add_tar_entry(struct atl_file_writer *writer, const struct 
         extents[count++] = extent;
         size += extent.size;
     }
-    enum atl_code code = add_tar_header(writer, entry, extents, count, err);
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
-        code = copy_extent(writer, entry->path, content, extents[i], err);
-    return code == ATL_OK ? atl_file_stream_write(writer->stream, zeros, atl_tar_padding(size), err) : code;
+    ATL_TRY(add_tar_header(writer, entry, extents, count, err));
+    for (size_t i = 0; i < count; i++)
+        ATL_TRY(copy_extent(writer, entry->path, content, extents[i], err));
+    return atl_file_stream_write(writer->stream, zeros, atl_tar_padding(size), err);
 }
 
 enum atl_code atl_file_writer_add_text(struct atl_file_writer *writer, const struct atl_pxar_entry *entry,
                                        const char *text, struct atl_error *err)
 {
-    enum atl_code code = add_tar_header(writer, entry, &(struct atl_tar_extent){0, entry->size}, 1, err);
-    if (code == ATL_OK)
-        code = atl_file_stream_write(writer->stream, text, entry->size, err);
-    return code == ATL_OK ? atl_file_stream_write(writer->stream, zeros, atl_tar_padding(entry->size), err)
-                          : code;
+    ATL_TRY(add_tar_header(writer, entry, &(struct atl_tar_extent){0, entry->size}, 1, err));
+    ATL_TRY(atl_file_stream_write(writer->stream, text, entry->size, err));
+    return atl_file_stream_write(writer->stream, zeros, atl_tar_padding(entry->size), err);
 }
 
 enum atl_code atl_file_writer_add(struct atl_file_writer *writer, const struct atl_pxar_entry *entry,
@@ -95,18 +93,17 @@ enum atl_code atl_file_writer_add(struct atl_file_writer *writer, const struct a
 {
     if (writer->pxar == NULL)
         return entry->kind != ATL_PXAR_SOCKET ? add_tar_entry(writer, entry, content, err) : ATL_OK;
-    enum atl_code code = atl_pxar_add(writer->pxar, entry, err);
-    return code == ATL_OK
-               ? copy_extent(writer, entry->path, content, (struct atl_tar_extent){0, content->size}, err)
-               : code;
+    ATL_TRY(atl_pxar_add(writer->pxar, entry, err));
+    return copy_extent(writer, entry->path, content, (struct atl_tar_extent){0, content->size}, err);
 }
 
 enum atl_code atl_file_writer_finish(struct atl_file_writer *writer, struct atl_error *err)
 {
-    enum atl_code code = writer->pxar != NULL
-                             ? atl_pxar_finish(writer->pxar, err)
-                             : atl_file_stream_write(writer->stream, zeros, sizeof zeros, err);
-    return code == ATL_OK ? atl_file_stream_flush(writer->stream, err) : code;
+    if (writer->pxar != NULL)
+        ATL_TRY(atl_pxar_finish(writer->pxar, err));
+    else
+        ATL_TRY(atl_file_stream_write(writer->stream, zeros, sizeof zeros, err));
+    return atl_file_stream_flush(writer->stream, err);
 }
 
 void atl_file_writer_init(struct atl_file_writer *writer, int fd, bool is_pxar)

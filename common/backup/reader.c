@@ -37,9 +37,7 @@ enum atl_code atl_pbs_reader_open(struct atl_pbs_client *client, const struct at
                                   struct atl_error *err)
 {
     struct atl_pbs_session *session = NULL;
-    enum atl_code code = atl_pbs_session_open(client, ATL_PBS_SESSION_READER, snapshot, &session, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_session_open(client, ATL_PBS_SESSION_READER, snapshot, &session, err));
     struct atl_pbs_source source = {get_session_file, get_session_chunk, cancel_session,
                                     close_session,    session,           locate_session_chunks};
     return atl_pbs_reader_open_source(&source, snapshot, key, ret_reader, err);
@@ -157,9 +155,9 @@ enum atl_code atl_pbs_archive_init(struct atl_pbs_archive *archive, struct atl_p
     const struct atl_pbs_file *file = atl_pbs_manifest_find(&reader->manifest, name);
     *archive = (struct atl_pbs_archive){.reader = reader, .file = file};
     const struct atl_pbs_index *index = &archive->index;
-    enum atl_code code = atl_pbs_reader_get_index(reader, name, &archive->index, err);
-    if (code != ATL_OK || !file || !index->fixed || index->count == 0)
-        return code;
+    ATL_TRY(atl_pbs_reader_get_index(reader, name, &archive->index, err));
+    if (!file || !index->fixed || index->count == 0)
+        return ATL_OK;
     const struct atl_pbs_key *key = file->crypt_mode == ATL_PBS_CRYPT_ENCRYPT ? reader->key : NULL;
     size_t size = atl_pbs_index_length(index, 0), last_size = atl_pbs_index_length(index, index->count - 1);
     ATL_FREE_AT_EXIT void *zeros = atl_alloc0(size);
@@ -225,9 +223,7 @@ enum atl_code atl_pbs_archive_fetch(const struct atl_pbs_archive *archive, size_
                                     struct atl_error *err)
 {
     const struct atl_pbs_key *key = NULL;
-    enum atl_code code = atl_pbs_archive_fetch_unchecked(archive, position, packer, data, &key, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_archive_fetch_unchecked(archive, position, packer, data, &key, err));
     const struct atl_pbs_digest actual = atl_pbs_digest_of(key, data->data, data->length);
     return atl_pbs_archive_check(archive, position, &actual, err);
 }

@@ -72,13 +72,10 @@ static enum atl_code write_chunk(struct restore_op *op, size_t position, const v
         wait_for_turn(op, position);
     if (data)
         atl_pbs_throttle_wait(&op->throttle, size, &op->archive.reader->cancelled, &op->transfer.failed);
-    enum atl_code code = atl_pbs_transfer_check(&op->transfer, err);
-    if (code == ATL_OK && op->archive.reader->cancelled)
-        code = atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
-    if (code == ATL_OK)
-        code = restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_transfer_check(&op->transfer, err));
+    if (op->archive.reader->cancelled)
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
+    ATL_TRY(restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err));
     atl_pbs_transfer_count(&op->transfer, size, !data, fetched_bytes);
     if (restore->in_order)
         pass_turn(op);
@@ -105,12 +102,11 @@ static enum atl_code store_chunk(void *context, struct atl_pbs_chunk *chunk,
 {
     struct restore_op *op = context;
     const size_t position = op->batch[chunk->item].position;
-    enum atl_code code = atl_pbs_archive_check(&op->archive, position, &chunk->digest, err);
-    if (code == ATL_OK)
-        code = write_chunk(op, position, chunk->data.data, chunk->fetched_bytes, err);
-    for (size_t at = op->links[position].next; at != 0 && code == ATL_OK; at = op->links[at].next)
-        code = write_chunk(op, at, chunk->data.data, 0, err);
-    return code;
+    ATL_TRY(atl_pbs_archive_check(&op->archive, position, &chunk->digest, err));
+    ATL_TRY(write_chunk(op, position, chunk->data.data, chunk->fetched_bytes, err));
+    for (size_t at = op->links[position].next; at != 0; at = op->links[at].next)
+        ATL_TRY(write_chunk(op, at, chunk->data.data, 0, err));
+    return ATL_OK;
 }
 
 static int compare_items(const void *left, const void *right)
@@ -139,8 +135,7 @@ static void sort_batch(struct restore_op *op)
 
 static enum atl_code restore_batches(struct restore_op *op, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t position = 0; code == ATL_OK && position < op->archive.index.count;) {
+    for (size_t position = 0; position < op->archive.index.count;) {
         op->batch_count = 0;
         for (; position < op->archive.index.count && op->batch_count < ATL_PBS_LOCATE_MAX; position++)
             if (!op->links[position].is_repeat)
@@ -154,18 +149,16 @@ static enum atl_code restore_batches(struct restore_op *op, struct atl_error *er
                                                   .load = load_chunk,
                                                   .store = store_chunk,
                                                   .context = op};
-        code = atl_pbs_pipeline_run(&pipeline, &op->transfer, err);
+        ATL_TRY(atl_pbs_pipeline_run(&pipeline, &op->transfer, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader, const struct atl_pbs_restore *restore,
                                      struct atl_pbs_progress *ret_progress, struct atl_error *err)
 {
     struct restore_op op = {.restore = restore, .throttle.bytes_per_second = restore->limit_bytes_per_second};
-    enum atl_code code = atl_pbs_archive_init(&op.archive, reader, restore->name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_archive_init(&op.archive, reader, restore->name, err));
     op.links = atl_alloc0((op.archive.index.count + 1) * sizeof *op.links);
     if (!restore->in_order)
         link_equal_chunks(&op);
@@ -173,7 +166,7 @@ enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader, const struct
     op.transfer.progress.total_bytes = op.archive.index.size;
     op.sorts = !restore->in_order && reader->source.locate != NULL;
     op.batch = atl_alloc0(ATL_PBS_LOCATE_MAX * sizeof *op.batch);
-    code = restore_batches(&op, err);
+    enum atl_code code = restore_batches(&op, err);
     if (code == ATL_OK && ret_progress)
         *ret_progress = op.transfer.progress;
     atl_pbs_transfer_done(&op.transfer);

@@ -122,9 +122,7 @@ enum atl_code atl_pbs_view_open(struct atl_pbs_reader *reader, const char *name,
                                 struct atl_error *err)
 {
     struct atl_pbs_archive archive;
-    enum atl_code code = atl_pbs_archive_init(&archive, reader, name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_archive_init(&archive, reader, name, err));
     struct atl_pbs_view *view = atl_new0(struct atl_pbs_view);
     view->archive = archive;
     view->read_ahead = options ? options->read_ahead : 0;

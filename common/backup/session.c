@@ -320,12 +320,9 @@ enum atl_code atl_pbs_session_open(struct atl_pbs_client *client, enum atl_pbs_s
     ATL_BUF_AT_EXIT struct atl_buf early = {0};
     struct atl_pbs_connection *connection = NULL;
     bool reads = kind == ATL_PBS_SESSION_READER;
-    enum atl_code code =
-        atl_pbs_client_upgrade(client, reads ? "reader" : "backup",
-                               reads ? "proxmox-backup-reader-protocol-v1" : "proxmox-backup-protocol-v1",
-                               snapshot, &connection, &early, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_client_upgrade(client, reads ? "reader" : "backup",
+                                   reads ? "proxmox-backup-reader-protocol-v1" : "proxmox-backup-protocol-v1",
+                                   snapshot, &connection, &early, err));
     const struct atl_pbs_repository *repository = atl_pbs_client_repository(client);
     struct atl_pbs_session *session = atl_new0(struct atl_pbs_session);
     session->connection = connection;
@@ -338,6 +335,7 @@ enum atl_code atl_pbs_session_open(struct atl_pbs_client *client, enum atl_pbs_s
     pthread_mutex_init(&session->lock, NULL);
     pthread_cond_init(&session->changed, NULL);
     start_http(session);
+    enum atl_code code = ATL_OK;
     if (nghttp2_session_mem_recv(session->http, (const uint8_t *)early.data, early.length) < 0)
         code =
             atl_fail(err, ATL_E_IO, NULL, "the backup server %s does not speak HTTP/2", session->authority);

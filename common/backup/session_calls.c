@@ -117,10 +117,7 @@ enum atl_code atl_pbs_upload_open(struct atl_pbs_session *session, const char *n
         atl_pbs_json_set_int(parameters, "size", (int64_t)size);
     if (fixed && reuse_csum)
         set_digest(parameters, "reuse-csum", reuse_csum);
-    enum atl_code code =
-        post_parameters(session, fixed ? "/fixed_index" : "/dynamic_index", parameters, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(post_parameters(session, fixed ? "/fixed_index" : "/dynamic_index", parameters, &reply, err));
     ATL_PBS_JSON_AT_EXIT struct json_object *answer = atl_pbs_json_parse(reply.data, reply.length);
     int64_t wid = atl_pbs_json_get_count(answer, "data");
     if (wid < 0)
@@ -172,9 +169,7 @@ enum atl_code atl_pbs_upload_close(const struct atl_pbs_upload *upload, const st
             size += atl_pbs_index_length(index, i);
         }
         if (batch == APPEND_BATCH || (batch > 0 && i + 1 == index->count)) {
-            enum atl_code code = append_entries(upload, index, positions, batch, err);
-            if (code != ATL_OK)
-                return code;
+            ATL_TRY(append_entries(upload, index, positions, batch, err));
             count += batch;
             batch = 0;
         }

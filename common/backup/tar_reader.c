@@ -199,13 +199,11 @@ enum atl_code atl_tar_next(struct atl_tar_reader *reader, const struct atl_pxar_
                            struct atl_error *err)
 {
     const struct atl_pxar_entry *entry = NULL;
-    enum atl_code code = read_member(reader, &entry, err);
-    while (code == ATL_OK && entry != NULL && entry->kind == ATL_PXAR_HARDLINK &&
-           strcmp(entry->link, entry->path) == 0)
-        code = read_member(reader, &entry, err);
-    if (code == ATL_OK)
-        *ret_entry = entry;
-    return code;
+    ATL_TRY(read_member(reader, &entry, err));
+    while (entry != NULL && entry->kind == ATL_PXAR_HARDLINK && strcmp(entry->link, entry->path) == 0)
+        ATL_TRY(read_member(reader, &entry, err));
+    *ret_entry = entry;
+    return ATL_OK;
 }
 
 enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *ret_block,
@@ -230,14 +228,14 @@ enum atl_code atl_tar_extract(struct atl_tar_reader *reader, struct atl_extracto
                               const struct atl_pxar_entry *entry, struct atl_error *err)
 {
     struct atl_tar_block block = {0};
-    enum atl_code code = atl_extractor_begin(extractor, entry, err);
-    while (code == ATL_OK && entry->size > 0 && !entry->is_reference) {
-        code = atl_tar_read(reader, &block, err);
-        if (code != ATL_OK || block.bytes == NULL)
+    ATL_TRY(atl_extractor_begin(extractor, entry, err));
+    while (entry->size > 0 && !entry->is_reference) {
+        ATL_TRY(atl_tar_read(reader, &block, err));
+        if (block.bytes == NULL)
             break;
-        code = atl_extractor_write(extractor, block.offset, block.bytes, block.size, err);
+        ATL_TRY(atl_extractor_write(extractor, block.offset, block.bytes, block.size, err));
     }
-    return code == ATL_OK ? atl_extractor_end(extractor, entry, err) : code;
+    return atl_extractor_end(extractor, entry, err);
 }
 
 struct atl_tar_reader *atl_tar_reader_new(int fd, const struct atl_tar_options *options)

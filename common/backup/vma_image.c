@@ -35,15 +35,11 @@ static enum atl_code read_at(const struct atl_vma_image *image, uint64_t offset,
 static enum atl_code read_header(struct atl_vma_image *image, struct atl_error *err)
 {
     uint8_t prefix[ATL_VMA_PREFIX];
-    enum atl_code code = read_at(image, 0, prefix, sizeof prefix, err);
-    if (code == ATL_OK)
-        code = atl_vma_header_size(prefix, &image->header_size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_at(image, 0, prefix, sizeof prefix, err));
+    ATL_TRY(atl_vma_header_size(prefix, &image->header_size, err));
     image->header_bytes = atl_alloc0(image->header_size);
-    code = read_at(image, 0, image->header_bytes, image->header_size, err);
-    return code == ATL_OK ? atl_vma_header_read(image->header_bytes, image->header_size, &image->header, err)
-                          : code;
+    ATL_TRY(read_at(image, 0, image->header_bytes, image->header_size, err));
+    return atl_vma_header_read(image->header_bytes, image->header_size, &image->header, err);
 }
 
 static enum atl_code allocate_places(struct atl_vma_image *image, struct atl_error *err)
@@ -67,13 +63,9 @@ static enum atl_code read_extents(struct atl_vma_image *image, struct atl_error 
     while (offset < image->file_size) {
         uint8_t head[ATL_VMA_EXTENT_HEAD];
         struct atl_vma_extent extent = {0};
-        enum atl_code code = read_at(image, offset, head, sizeof head, err);
-        if (code == ATL_OK)
-            code = atl_vma_extent_read(&image->header, head, &extent, err);
-        if (code == ATL_OK)
-            code = atl_vma_coverage_add(&coverage, &image->header, &extent, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_at(image, offset, head, sizeof head, err));
+        ATL_TRY(atl_vma_extent_read(&image->header, head, &extent, err));
+        ATL_TRY(atl_vma_coverage_add(&coverage, &image->header, &extent, err));
         offset += sizeof head;
         for (const struct atl_vma_cluster *at = extent.clusters; at < extent.clusters + extent.count; at++)
             image->places[at->device][at->number] =
@@ -139,9 +131,7 @@ enum atl_code atl_vma_image_read(const struct atl_vma_image *image, unsigned int
         size_t skip = (offset + done) % ATL_VMA_CLUSTER;
         size_t part = size - done < ATL_VMA_CLUSTER - skip ? size - done : ATL_VMA_CLUSTER - skip;
         size_t stored = (size_t)__builtin_popcount((uint16_t)place) * ATL_VMA_BLOCK;
-        enum atl_code code = read_at(image, (place >> MASK_BITS) * SECTOR, blocks, stored, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_at(image, (place >> MASK_BITS) * SECTOR, blocks, stored, err));
         atl_vma_cluster_expand((uint16_t)place, blocks, cluster);
         memcpy((uint8_t *)bytes + done, cluster + skip, part);
         done += part;

@@ -87,11 +87,8 @@ enum atl_code atl_pbs_backup_begin(struct atl_pbs_client *client, const struct a
     static const struct atl_pbs_backup_options defaults = {0};
     ATL_BUF_AT_EXIT struct atl_buf sealed = {0};
     options = options ? options : &defaults;
-    enum atl_code code = ATL_OK;
     if (options->key && options->master_pubkey)
-        code = atl_pbs_master_seal(options->master_pubkey, options->key, &sealed, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(atl_pbs_master_seal(options->master_pubkey, options->key, &sealed, err));
     struct atl_pbs_backup *backup = atl_new0(struct atl_pbs_backup);
     if (options->key) {
         backup->key_value = *options->key;
@@ -101,7 +98,8 @@ enum atl_code atl_pbs_backup_begin(struct atl_pbs_client *client, const struct a
     backup->throttle.bytes_per_second = options->limit_bytes_per_second;
     atl_pbs_transfer_init(&backup->state, NULL, NULL);
     atl_pbs_manifest_init(&backup->manifest, snapshot);
-    code = atl_pbs_session_open(client, ATL_PBS_SESSION_BACKUP, snapshot, &backup->session, err);
+    enum atl_code code =
+        atl_pbs_session_open(client, ATL_PBS_SESSION_BACKUP, snapshot, &backup->session, err);
     if (code == ATL_OK && sealed.length > 0)
         code = put_blob(backup, NULL, ATL_PBS_MASTER_BLOB, sealed.data, sealed.length, err);
     if (code != ATL_OK) {
@@ -118,12 +116,10 @@ enum atl_code atl_pbs_backup_finish(struct atl_pbs_backup *backup, struct atl_er
     ATL_BUF_AT_EXIT struct atl_buf blob = {0};
     if (backup->key)
         atl_pbs_manifest_sign(&backup->manifest, backup->key);
-    enum atl_code code = atl_pbs_transfer_check(&backup->state, err);
-    if (code == ATL_OK)
-        code = atl_pbs_manifest_encode(&backup->manifest, &blob, err);
-    if (code == ATL_OK)
-        code = atl_pbs_session_put_blob(backup->session, ATL_PBS_MANIFEST_BLOB, &blob, err);
-    return code == ATL_OK ? atl_pbs_session_finish(backup->session, err) : code;
+    ATL_TRY(atl_pbs_transfer_check(&backup->state, err));
+    ATL_TRY(atl_pbs_manifest_encode(&backup->manifest, &blob, err));
+    ATL_TRY(atl_pbs_session_put_blob(backup->session, ATL_PBS_MANIFEST_BLOB, &blob, err));
+    return atl_pbs_session_finish(backup->session, err);
 }
 
 enum atl_code atl_pbs_backup_fail(struct atl_pbs_backup *backup, enum atl_code code, struct atl_error *error)
@@ -164,9 +160,7 @@ static enum atl_code download_previous_index(struct atl_pbs_backup *backup, cons
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
-    enum atl_code code = atl_pbs_session_get_previous(backup->session, file->name, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_session_get_previous(backup->session, file->name, &bytes, err));
     if (atl_pbs_index_decode_file(file, &bytes, &index, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_ABSENT, NULL, "the previous index %s is damaged", file->name);
     pthread_mutex_lock(&backup->state.lock);
@@ -190,10 +184,10 @@ enum atl_code atl_pbs_backup_previous_index(struct atl_pbs_backup *backup, const
     pthread_mutex_lock(&backup->state.lock);
     bool loaded = slot->digests != NULL;
     pthread_mutex_unlock(&backup->state.lock);
-    enum atl_code code = loaded ? ATL_OK : download_previous_index(backup, file, slot, err);
-    if (code == ATL_OK)
-        *ret_index = slot;
-    return code;
+    if (!loaded)
+        ATL_TRY(download_previous_index(backup, file, slot, err));
+    *ret_index = slot;
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_backup_add_blob(struct atl_pbs_backup *backup, const char *name, const void *data,

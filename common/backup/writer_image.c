@@ -47,9 +47,8 @@ static enum atl_code upload_chunk(struct image_op *op, const struct atl_pbs_chun
                                   struct atl_pbs_packer *packer, struct atl_error *err)
 {
     op->index.digests[chunk->item] = chunk->digest;
-    enum atl_code code =
-        atl_pbs_backup_put_chunk(op->backup, &op->upload, packer, &chunk->data, &chunk->digest, err);
-    return code == ATL_OK ? count_chunk(op, chunk->data.length, zero, packer->blob.length, err) : code;
+    ATL_TRY(atl_pbs_backup_put_chunk(op->backup, &op->upload, packer, &chunk->data, &chunk->digest, err));
+    return count_chunk(op, chunk->data.length, zero, packer->blob.length, err);
 }
 
 static enum atl_code store_chunk(void *context, struct atl_pbs_chunk *chunk, struct atl_pbs_packer *packer,
@@ -68,10 +67,10 @@ static enum atl_code store_zeros(struct image_op *op, struct atl_pbs_chunk *chun
         return count_chunk(op, size, true, 0, err);
     memset(chunk->data.data, 0, size);
     chunk->digest = atl_pbs_digest_of(chunk->key, chunk->data.data, size);
-    enum atl_code code = upload_chunk(op, chunk, true, packer, err);
-    if (code == ATL_OK && whole)
+    ATL_TRY(upload_chunk(op, chunk, true, packer, err));
+    if (whole)
         keep_zero_digest(op, &chunk->digest);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code load_chunk(void *context, struct atl_pbs_chunk *chunk, struct atl_pbs_packer *packer,
@@ -81,12 +80,12 @@ static enum atl_code load_chunk(void *context, struct atl_pbs_chunk *chunk, stru
     struct atl_pbs_backup *backup = op->backup;
     const size_t size = atl_pbs_index_length(&op->index, chunk->item);
     bool hole = false;
-    enum atl_code code = atl_pbs_transfer_check(&backup->state, err);
-    if (code != ATL_OK || (op->dirty && !op->dirty[chunk->item]))
-        return code;
+    ATL_TRY(atl_pbs_transfer_check(&backup->state, err));
+    if (op->dirty && !op->dirty[chunk->item])
+        return ATL_OK;
     atl_fs_align_buffer(&chunk->data, size); /* huge pages cost fewer faults */
-    code = op->image->read(op->image->context, atl_pbs_index_start(&op->index, chunk->item), chunk->data.data,
-                           size, &hole, err);
+    enum atl_code code = op->image->read(op->image->context, atl_pbs_index_start(&op->index, chunk->item),
+                                         chunk->data.data, size, &hole, err);
     if (code != ATL_OK)
         return atl_pbs_backup_fail(backup, code, err);
     if (!hole)
@@ -127,11 +126,8 @@ static enum atl_code write_image(struct image_op *op, struct atl_pbs_written *wr
     const struct atl_pbs_image *image = op->image;
     if (atl_pbs_file_kind_of(image->name) != ATL_PBS_FILE_FIXED)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not the name of a fixed index", image->name);
-    enum atl_code code = atl_pbs_index_init_fixed(&op->index, image->size, ATL_PBS_CHUNK_BYTES, err);
-    if (code == ATL_OK)
-        code = open_upload(op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_index_init_fixed(&op->index, image->size, ATL_PBS_CHUNK_BYTES, err));
+    ATL_TRY(open_upload(op, err));
     for (size_t i = 0; i < op->index.count; i++)
         if (!op->dirty || op->dirty[i])
             op->transfer.progress.total_bytes += atl_pbs_index_length(&op->index, i);
@@ -141,7 +137,7 @@ static enum atl_code write_image(struct image_op *op, struct atl_pbs_written *wr
                                               .load = load_chunk,
                                               .store = store_chunk,
                                               .context = op};
-    code = atl_pbs_pipeline_run(&pipeline, &op->transfer, err);
+    enum atl_code code = atl_pbs_pipeline_run(&pipeline, &op->transfer, err);
     if (code == ATL_OK)
         code = atl_pbs_upload_close(&op->upload, &op->index, op->dirty, err);
     *written = (struct atl_pbs_written){.progress = op->transfer.progress, .incremental = op->dirty != NULL};

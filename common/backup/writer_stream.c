@@ -117,17 +117,17 @@ enum atl_code atl_pbs_stream_write(struct atl_pbs_stream *stream, const void *da
                                    struct atl_error *err)
 {
     const char *bytes = data;
-    enum atl_code code = atl_pbs_transfer_check(&stream->backup->state, err);
-    while (size > 0 && code == ATL_OK) {
+    ATL_TRY(atl_pbs_transfer_check(&stream->backup->state, err));
+    while (size > 0) {
         size_t cut = atl_pbs_chunker_scan(&stream->chunker, bytes, size), taken = cut ? cut : size;
         atl_buf_add(&stream->current, bytes, taken);
         stream->offset += taken;
         bytes += taken;
         size -= taken;
         if (cut)
-            code = offer_chunk(stream, err);
+            ATL_TRY(offer_chunk(stream, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_stream_splice(struct atl_pbs_stream *stream, const struct atl_pbs_index *previous,
@@ -165,16 +165,13 @@ enum atl_code atl_pbs_stream_finish(struct atl_pbs_stream *stream, struct atl_pb
                                     struct atl_error *err)
 {
     struct atl_pbs_digest csum;
-    enum atl_code code = offer_chunk(stream, err);
-    if (code == ATL_OK)
-        code = end_threads(stream, err);
-    if (code == ATL_OK)
-        code = atl_pbs_upload_close(&stream->upload, &stream->index, NULL, err);
-    if (code == ATL_OK)
-        code = atl_pbs_backup_add_index(stream->backup, stream->name, &stream->index, &csum, err);
-    if (code == ATL_OK && ret_written)
+    ATL_TRY(offer_chunk(stream, err));
+    ATL_TRY(end_threads(stream, err));
+    ATL_TRY(atl_pbs_upload_close(&stream->upload, &stream->index, NULL, err));
+    ATL_TRY(atl_pbs_backup_add_index(stream->backup, stream->name, &stream->index, &csum, err));
+    if (ret_written)
         *ret_written = (struct atl_pbs_written){.progress = stream->transfer.progress, .csum = csum};
-    return code;
+    return ATL_OK;
 }
 
 void atl_pbs_stream_free(struct atl_pbs_stream *stream)

@@ -331,11 +331,10 @@ static enum atl_code authorize_request(struct atl_request *request, struct atl_e
     }
     if (bus->guard.admit == NULL)
         return atl_fail(err, ATL_E_DENIED, NULL, "this service cannot verify users");
-    enum atl_code code = bus->guard.admit(bus->guard.self, rpc, request->input, assertion->data,
-                                          assertion->len, request->arena, &principal, err);
-    if (code == ATL_OK)
-        request->principal = principal;
-    return code;
+    ATL_TRY(bus->guard.admit(bus->guard.self, rpc, request->input, assertion->data, assertion->len,
+                             request->arena, &principal, err));
+    request->principal = principal;
+    return ATL_OK;
 }
 
 static bool has_min_revision(const struct atl_request *request)
@@ -499,13 +498,9 @@ static enum atl_code check_request(struct atl_request *request, zmq_msg_t *paylo
     if (request->method == NULL || request->method->fn == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "method '%s' is not implemented by %s", name,
                         request->port->bus->service);
-    enum atl_code code = check_time(request, err);
-    if (code == ATL_OK)
-        code = check_space(request->port, request->size, err);
-    if (code == ATL_OK)
-        code = check_caller(request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_time(request, err));
+    ATL_TRY(check_space(request->port, request->size, err));
+    ATL_TRY(check_caller(request, err));
     const struct atl_message *table = request->method->rpc->input;
     request->input = atl_unpack(table, zmq_msg_data(payload), request->size, request->arena);
     if (request->input == NULL)
@@ -515,7 +510,7 @@ static enum atl_code check_request(struct atl_request *request, zmq_msg_t *paylo
         return atl_fail(err, ATL_E_UNIMPLEMENTED, newer,
                         "node '%s' runs an older version that does not know this; upgrade it first",
                         request->port->bus->node);
-    code = table->count > 0 ? atl_validate(table, request->input, fields) : ATL_OK;
+    enum atl_code code = table->count > 0 ? atl_validate(table, request->input, fields) : ATL_OK;
     if (code != ATL_OK)
         return atl_fail(err, code, fields->count > 0 ? fields->items[0].field : NULL,
                         "Parameter verification failed.");

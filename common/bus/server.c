@@ -333,15 +333,14 @@ static enum atl_code create_folder(const char *path, struct atl_error *err)
 enum atl_code atl_bus_create_folders(struct atl_bus *bus, const char *const *callers, struct atl_error *err)
 {
     const char *const above[] = {"", "/bus", "/bus/", "/bus/"};
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < ATL_COUNT(above) && code == ATL_OK; i++) {
+    for (size_t i = 0; i < ATL_COUNT(above); i++) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s%s%s%s", bus->run_dir, above[i],
                                                  i >= 2 ? bus->service : "", i == 3 ? "/events" : "");
-        code = create_folder(path, err);
+        ATL_TRY(create_folder(path, err));
     }
-    for (; *callers != NULL && code == ATL_OK; callers++) {
+    for (; *callers != NULL; callers++) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s/bus/%s/%s", bus->run_dir, bus->service, *callers);
-        code = create_folder(path, err);
+        ATL_TRY(create_folder(path, err));
     }
-    return code;
+    return ATL_OK;
 }

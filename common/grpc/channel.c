@@ -449,9 +449,7 @@ enum atl_code atl_grpc_set_endpoints(struct atl_grpc *channel, const char *const
                                      struct atl_error *err)
 {
     struct atl_grpc_endpoint parsed[ATL_GRPC_ENDPOINTS_MAX] = {{0}};
-    enum atl_code code = endpoints_parse(endpoints, count, parsed, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(endpoints_parse(endpoints, count, parsed, err));
     size_t kept = count;
     for (size_t i = 0; i < count && kept == count; i++) {
         atl_assert(parsed[i].text != NULL);

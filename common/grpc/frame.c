@@ -52,11 +52,8 @@ enum atl_code atl_grpc_reader_take(struct atl_grpc_reader *reader, const uint8_t
     size_t taken = 0;
     while (taken < size && reader->prefix_used < ATL_GRPC_PREFIX)
         reader->prefix[reader->prefix_used++] = bytes[taken++];
-    if (reader->prefix_used == ATL_GRPC_PREFIX && reader->message.length == 0) {
-        enum atl_code code = parse_prefix(reader, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (reader->prefix_used == ATL_GRPC_PREFIX && reader->message.length == 0)
+        ATL_TRY(parse_prefix(reader, err));
     if (reader->prefix_used == ATL_GRPC_PREFIX) {
         size_t more = reader->message_size - reader->message.length;
         if (more > size - taken)

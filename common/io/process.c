@@ -553,8 +553,8 @@ enum atl_code atl_process_run(const struct atl_process_options *options, struct 
 {
     atl_assert(options->on_output == NULL && options->on_errors == NULL);
     struct wait_op op = {.output = output, .errors = errors, .program = options->argv[0], .err = err};
-    enum atl_code code = atl_process_wait(options, on_wait_end, &op, err);
-    return code != ATL_OK ? code : op.code;
+    ATL_TRY(atl_process_wait(options, on_wait_end, &op, err));
+    return op.code;
 }
 
 char *atl_process_sibling_dup(const char *name)

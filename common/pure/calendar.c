@@ -122,10 +122,9 @@ static enum atl_code parse_date(char *word, struct atl_calendar *calendar, struc
     size_t count = split(word, '-', parts);
     if (count < 2 || count > 3)
         return atl_fail(err, ATL_E_INVALID, "schedule", "a date must be MONTH-DAY or YEAR-MONTH-DAY");
-    enum atl_code code = parse_list(count == 3 ? parts[0] : "*", &year_unit, calendar->years, err);
-    if (code == ATL_OK)
-        code = parse_list(parts[count - 2], &month_unit, &calendar->months, err);
-    return code == ATL_OK ? parse_list(parts[count - 1], &day_unit, &calendar->days, err) : code;
+    ATL_TRY(parse_list(count == 3 ? parts[0] : "*", &year_unit, calendar->years, err));
+    ATL_TRY(parse_list(parts[count - 2], &month_unit, &calendar->months, err));
+    return parse_list(parts[count - 1], &day_unit, &calendar->days, err);
 }
 
 static enum atl_code parse_time(char *word, struct atl_calendar *calendar, struct atl_error *err)
@@ -135,10 +134,9 @@ static enum atl_code parse_time(char *word, struct atl_calendar *calendar, struc
     if (count > 3)
         return atl_fail(err, ATL_E_INVALID, "schedule",
                         "a time must be MINUTE, HOUR:MINUTE or HOUR:MINUTE:SECOND");
-    enum atl_code code = parse_list(count == 1 ? "*" : parts[0], &hour_unit, &calendar->hours, err);
-    if (code == ATL_OK)
-        code = parse_list(parts[count == 1 ? 0 : 1], &minute_unit, &calendar->minutes, err);
-    return code == ATL_OK ? parse_list(parts[2], &second_unit, &calendar->seconds, err) : code;
+    ATL_TRY(parse_list(count == 1 ? "*" : parts[0], &hour_unit, &calendar->hours, err));
+    ATL_TRY(parse_list(parts[count == 1 ? 0 : 1], &minute_unit, &calendar->minutes, err));
+    return parse_list(parts[2], &second_unit, &calendar->seconds, err);
 }
 
 /* Returns the long form of a word such as `daily`, or NULL. */
@@ -166,10 +164,9 @@ static enum atl_code parse_words(char *const *words, struct atl_calendar *calend
     if (*words != NULL)
         return atl_fail(err, ATL_E_INVALID, "schedule",
                         "unexpected '%s': the order is WEEKDAYS DATE TIME, and lists have no blanks", *words);
-    enum atl_code code = parse_list(weekdays, &weekday_unit, &calendar->weekdays, err);
-    if (code == ATL_OK)
-        code = parse_date(date, calendar, err);
-    return code == ATL_OK ? parse_time(time, calendar, err) : code;
+    ATL_TRY(parse_list(weekdays, &weekday_unit, &calendar->weekdays, err));
+    ATL_TRY(parse_date(date, calendar, err));
+    return parse_time(time, calendar, err);
 }
 
 enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_calendar, struct atl_error *err)
@@ -194,10 +191,9 @@ enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_cale
         (void)atl_copy(copy, sizeof copy, long_form);
         words[0] = copy;
     }
-    enum atl_code code = parse_words(words, &calendar, err);
-    if (code == ATL_OK)
-        *ret_calendar = calendar;
-    return code;
+    ATL_TRY(parse_words(words, &calendar, err));
+    *ret_calendar = calendar;
+    return ATL_OK;
 }
 
 /* The computation counts in eras of 400 years that begin on 1 March. */

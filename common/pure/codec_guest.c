@@ -159,9 +159,7 @@ enum atl_code atl_codec_guest_read(struct atl_codec_text_reader *text, const str
                                    const char *bytes, size_t length)
 {
     struct guest_reader guest = {.text = text};
-    enum atl_code code = atl_codec_text_begin(text, table, bytes, length);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_codec_text_begin(text, table, bytes, length));
     atl_codec_text_section(text, "");
     for (const char *line; (line = atl_lines_next(&text->lines)) != NULL;) {
         line += atl_text_blanks(line);
@@ -183,9 +181,7 @@ enum atl_code atl_guest_decode(const struct atl_message *table, const char *text
                                struct atl_errors *errors)
 {
     struct atl_codec_text_reader reader = {.arena = arena, .errors = errors};
-    enum atl_code code = atl_codec_guest_read(&reader, table, text, length);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_codec_guest_read(&reader, table, text, length));
     *ret_sections = reader.sections;
     *ret_count = reader.count;
     return ATL_OK;

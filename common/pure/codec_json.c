@@ -166,18 +166,15 @@ static enum atl_code collect_member(struct collector *to, const char *name, json
         return collect_value(to, name, value);
     size_t count = json_object_array_length(value);
     if (count == 0) {
-        enum atl_code code = collect_value(to, name, NULL);
-        if (code == ATL_OK)
-            to->params[to->count - 1].value = atl_codec_empty_array;
-        return code;
+        ATL_TRY(collect_value(to, name, NULL));
+        to->params[to->count - 1].value = atl_codec_empty_array;
+        return ATL_OK;
     }
     for (size_t i = 0; i < count; i++) {
         json_object *item = json_object_array_get_idx(value, i);
         if (item == NULL || !is_scalar(item))
             return atl_fail(to->err, ATL_E_INVALID, name, "the list may contain only texts and numbers");
-        enum atl_code code = collect_value(to, name, item);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(collect_value(to, name, item));
     }
     return ATL_OK;
 }
@@ -197,9 +194,7 @@ static enum atl_code collect_duplicates(struct collector *to, const char *text, 
         const char *name = json_object_get_string(key);
         if (!json_object_object_get_ex(object, name, &value))
             return atl_fail(to->err, ATL_E_INVALID, NULL, "the JSON text has an invalid key");
-        enum atl_code code = collect_member(to, name, value);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(collect_member(to, name, value));
     }
     return ATL_OK;
 }

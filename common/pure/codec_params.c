@@ -78,9 +78,7 @@ enum atl_code atl_form_params(const char *text, size_t length, struct atl_arena 
             return atl_fail(err, ATL_E_LIMIT, NULL, "there are more than %d parameters",
                             ATL_CODEC_PARAMS_MAX);
         params = atl_arena_grow(arena, params, count, &capacity, sizeof *params);
-        enum atl_code code = form_pair(pair, pair_length, arena, &params[count], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(form_pair(pair, pair_length, arena, &params[count], err));
         count++;
     }
     *ret_params = params;

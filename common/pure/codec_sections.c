@@ -164,9 +164,7 @@ enum atl_code atl_codec_sections_read(struct atl_codec_text_reader *text, const 
 {
     struct sections_reader file = {
         .text = text, .type_field = type_field, .id_field = id_field, .last_type = "", .after_gap = true};
-    enum atl_code code = atl_codec_text_begin(text, table, bytes, length);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_codec_text_begin(text, table, bytes, length));
     for (const char *line; (line = atl_lines_next(&text->lines)) != NULL;)
         parse_line(&file, line);
     atl_codec_text_end(text);
@@ -180,9 +178,7 @@ enum atl_code atl_sections_decode(const struct atl_message *table, const char *t
                                   size_t *ret_count, struct atl_errors *errors)
 {
     struct atl_codec_text_reader reader = {.arena = arena, .errors = errors};
-    enum atl_code code = atl_codec_sections_read(&reader, table, type_field, id_field, text, length);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_codec_sections_read(&reader, table, type_field, id_field, text, length));
     *ret_sections = reader.sections;
     *ret_count = reader.count;
     return ATL_OK;

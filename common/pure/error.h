@@ -41,6 +41,17 @@ struct atl_error {
 ATL_PRINTF(4, 5)
 enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...);
 
+/*
+ * Evaluates a call, and returns its code from the calling function if it has failed. Cleanup attributes run.
+ * A compound literal among the arguments lives only during the call.
+ */
+#define ATL_TRY(...)                                                                                         \
+    do {                                                                                                     \
+        const enum atl_code atl_tried_ = (__VA_ARGS__);                                                      \
+        if (atl_tried_ != ATL_OK)                                                                            \
+            return atl_tried_;                                                                               \
+    } while (0)
+
 /* The stable word for a code ("INVALID_ARGUMENT"), as gRPC names it. */
 const char *atl_code_to_text(enum atl_code code);
 

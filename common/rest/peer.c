@@ -218,17 +218,17 @@ enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const cha
     if (!has_body)
         (void)curl_easy_setopt(peer->curl, CURLOPT_HTTPGET, 1L);
     (void)curl_easy_setopt(peer->curl, CURLOPT_CUSTOMREQUEST, method);
-    const enum atl_code code = perform(peer, url, &status, err);
-    return code == ATL_OK ? parse_answer(peer, status, ret_data, err) : code;
+    ATL_TRY(perform(peer, url, &status, err));
+    return parse_answer(peer, status, ret_data, err);
 }
 
 static enum atl_code call_for_data(struct atl_peer *peer, const char *method, const char *path,
                                    struct json_object **ret_data, struct atl_error *err)
 {
-    const enum atl_code code = atl_peer_call(peer, method, path, ret_data, err);
-    if (code == ATL_OK && *ret_data == NULL)
+    ATL_TRY(atl_peer_call(peer, method, path, ret_data, err));
+    if (*ret_data == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "%s answered without data", peer->endpoint);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code atl_peer_post(struct atl_peer *peer, const char *path, struct json_object **ret_data,
@@ -280,11 +280,10 @@ enum atl_code atl_peer_login(struct atl_peer *peer, const char *user, const char
     struct json_object *data = NULL;
     atl_peer_param(peer, "username", user);
     atl_peer_param(peer, "password", password);
-    enum atl_code code = atl_peer_post(peer, "/access/ticket", &data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_peer_post(peer, "/access/ticket", &data, err));
     const char *ticket = atl_peer_text(data, "ticket");
     const char *csrf = atl_peer_text(data, "CSRFPreventionToken");
+    enum atl_code code = ATL_OK;
     if (ticket != NULL && csrf != NULL && !json_object_object_get_ex(data, "NeedTFA", NULL)) {
         char *escaped = curl_easy_escape(peer->curl, ticket, 0);
         add_header(peer, "Cookie: PVEAuthCookie=", escaped);
@@ -318,8 +317,8 @@ enum atl_code atl_peer_send(struct atl_peer *peer, const struct atl_peer_request
     else
         (void)curl_easy_setopt(peer->curl, CURLOPT_HTTPGET, 1L);
     (void)curl_easy_setopt(peer->curl, CURLOPT_CUSTOMREQUEST, request->method);
-    const enum atl_code code = perform(peer, url, ret_status, err);
-    if (code == ATL_OK && peer->answer.length > 0)
+    ATL_TRY(perform(peer, url, ret_status, err));
+    if (peer->answer.length > 0)
         atl_buf_add(answer, peer->answer.data, peer->answer.length);
-    return code;
+    return ATL_OK;
 }

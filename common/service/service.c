@@ -216,9 +216,7 @@ static enum atl_code run_service(struct instance *instance, struct atl_error *er
                                             .node = program->node,
                                             .run_dir = program->run_dir,
                                             .version = atl_version()};
-    code = atl_bus_open(&options, &program->bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_bus_open(&options, &program->bus, err));
     program->directory = atl_directory_new();
     atl_bus_set_starting(program->bus, true);
     code = instance->spec->start(program, &instance->self, err);

@@ -15,9 +15,7 @@ static enum atl_code connect_remote(const Atoll__Bus__V1__StreamOffer *message,
 {
     struct atl_stream_offer offer;
     int pair[2];
-    enum atl_code code = atl_stream_offer_unpack(message, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_stream_offer_unpack(message, &offer, err));
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a socket pair: %s", strerror(errno));
     ret_console->fd = pair[0];

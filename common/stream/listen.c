@@ -146,9 +146,7 @@ enum atl_code atl_stream_listen(const char *address, struct atl_stream_server **
     int fd = -1;
     if (!atl_copy(offer.address, sizeof offer.address, address))
         return atl_fail(err, ATL_E_INVALID, NULL, "the address to listen on is too long");
-    enum atl_code code = open_listener(address, &fd, &offer.port, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_listener(address, &fd, &offer.port, err));
     struct atl_stream_server *server = atl_new0(struct atl_stream_server);
     server->fd = fd;
     server->context = atl_stream_context(TLS_server_method());
@@ -291,9 +289,7 @@ enum atl_code atl_stream_accept_until(struct atl_stream_server *server, const st
 {
     for (;;) {
         struct pollfd fds[HANDSHAKES_MAX + 2] = {0};
-        enum atl_code code = poll_server(server, wait, fds, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(poll_server(server, wait, fds, err));
         for (size_t i = 0; i < HANDSHAKES_MAX; i++) {
             struct atl_stream_frame frame;
             struct handshake *handshake = &server->handshakes[i];

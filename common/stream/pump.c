@@ -183,14 +183,10 @@ static enum atl_code run_round(struct pump *pump, struct atl_error *err)
     pump->has_progress = false;
     pump->stream_events = 0;
     pump->fd_events = 0;
-    enum atl_code code = read_stream(pump, err);
-    if (code == ATL_OK)
-        code = write_socket(pump, err);
-    if (code == ATL_OK)
-        code = read_socket(pump, err);
-    if (code == ATL_OK)
-        code = write_stream(pump, err);
-    return code;
+    ATL_TRY(read_stream(pump, err));
+    ATL_TRY(write_socket(pump, err));
+    ATL_TRY(read_socket(pump, err));
+    return write_stream(pump, err);
 }
 
 /* Waits until the stream or the socket is ready. */
@@ -269,9 +265,7 @@ static enum atl_code open_relay_stream(struct atl_stream_relay *relay, struct at
         return atl_stream_connect_until(&relay->offer, relay->channel, &wait, ret_stream, err);
     for (;;) {
         struct atl_stream *stream = NULL;
-        enum atl_code code = atl_stream_accept_until(relay->server, &wait, &stream, channel, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_accept_until(relay->server, &wait, &stream, channel, err));
         if (strcmp(channel, relay->channel) == 0) {
             *ret_stream = stream;
             return ATL_OK;

@@ -168,9 +168,7 @@ enum atl_code atl_stream_read(struct atl_stream *stream, void *bytes, size_t siz
             *ret_got = 0;
             return ATL_OK;
         }
-        enum atl_code code = atl_stream_poll(stream->fd, events, &wait, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_poll(stream->fd, events, &wait, err));
     }
 }
 
@@ -180,9 +178,7 @@ enum atl_code atl_stream_read_all(struct atl_stream *stream, void *bytes, size_t
     uint8_t *to = bytes;
     while (size > 0) {
         size_t got = 0;
-        enum atl_code code = atl_stream_read(stream, to, size, deadline, &got, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_read(stream, to, size, deadline, &got, err));
         if (got == 0)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node ended the stream too early");
         to += got;
@@ -200,17 +196,14 @@ enum atl_code atl_stream_write(struct atl_stream *stream, const void *bytes, siz
         short events = 0;
         size_t written = 0;
         enum atl_stream_step step = atl_stream_try_write(stream, from, size, &written, &events);
-        enum atl_code code = ATL_OK;
         if (step == ATL_STREAM_MOVED) {
             from += written;
             size -= written;
         } else if (step == ATL_STREAM_WAIT && !atomic_load(&stream->aborted)) {
-            code = atl_stream_poll(stream->fd, events, &wait, err);
+            ATL_TRY(atl_stream_poll(stream->fd, events, &wait, err));
         } else {
-            code = atl_stream_broke(stream, err);
+            ATL_TRY(atl_stream_broke(stream, err));
         }
-        if (code != ATL_OK)
-            return code;
     }
     return ATL_OK;
 }
@@ -225,9 +218,7 @@ enum atl_code atl_stream_finish(struct atl_stream *stream, atl_ns deadline, stru
             return ATL_OK;
         if (step != ATL_STREAM_WAIT || atomic_load(&stream->aborted))
             return atl_stream_broke(stream, err);
-        enum atl_code code = atl_stream_poll(stream->fd, events, &wait, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_poll(stream->fd, events, &wait, err));
     }
 }
 
@@ -319,9 +310,7 @@ static enum atl_code run_handshake(struct atl_stream *stream, const struct atl_s
                             "the other node's certificate is not the one that was announced");
         if (step != ATL_STREAM_WAIT)
             return atl_stream_broke(stream, err);
-        enum atl_code code = atl_stream_poll(stream->fd, events, wait, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_poll(stream->fd, events, wait, err));
     }
 }
 
@@ -348,9 +337,7 @@ enum atl_code atl_stream_connect_until(const struct atl_stream_offer *offer, con
 {
     struct atl_stream_offer pinned = *offer;
     int fd = -1;
-    enum atl_code code = open_socket(offer, wait, &fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_socket(offer, wait, &fd, err));
     SSL_CTX *context = atl_stream_context(TLS_client_method());
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(context, is_pinned, &pinned);
@@ -361,7 +348,7 @@ enum atl_code atl_stream_connect_until(const struct atl_stream_offer *offer, con
     atl_assert(set == 1);
     SSL_set_connect_state(ssl);
     struct atl_stream *stream = atl_stream_new(ssl, fd, wait->stop);
-    code = run_handshake(stream, wait, err);
+    enum atl_code code = run_handshake(stream, wait, err);
     if (code == ATL_OK)
         code = send_opening_frame(stream, offer, channel, wait->deadline, err);
     OPENSSL_cleanse(&pinned, sizeof pinned);

@@ -516,12 +516,8 @@ enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_star
     if (queues && is_queue_full(tasks, lane, start->user))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%u tasks are already queued, try again later",
                         lane->queued);
-    enum atl_code code = build_upid(tasks, start, &parts, upid, err);
-    if (code != ATL_OK)
-        return code;
-    code = create_task_folder(tasks, start, upid, &spare, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(build_upid(tasks, start, &parts, upid, err));
+    ATL_TRY(create_task_folder(tasks, start, upid, &spare, err));
     struct task *task = add_task(tasks, &parts, upid);
     task->spare = spare;
     memcpy(task->request_id, start->request_id, ATL_REQUEST_ID_SIZE);

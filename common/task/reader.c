@@ -184,9 +184,7 @@ static bool has_task(const char *dir, void *user)
 static enum atl_code find_task(struct atl_task_reader *reader, const char *upid, struct find_op *find_op,
                                struct atl_upid *ret_parts, struct atl_error *err)
 {
-    enum atl_code code = atl_upid_from_text(upid, ret_parts, err); /* also prevents path traversal */
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_upid_from_text(upid, ret_parts, err)); /* also prevents path traversal */
     find_op->upid = upid;
     find_op->past = NULL;
     if (!each_service(reader, has_task, find_op) && !has_past(reader, ret_parts->start, find_op))
@@ -199,9 +197,7 @@ enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
 {
     struct find_op find_op;
     struct atl_task_info info = {0};
-    enum atl_code code = find_task(reader, upid, &find_op, &info.parts, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_task(reader, upid, &find_op, &info.parts, err));
     (void)atl_copy(info.upid, sizeof info.upid, upid);
     if (find_op.past != NULL)
         past_info(find_op.past, &info);
@@ -350,9 +346,7 @@ enum atl_code atl_task_read_log(struct atl_task_reader *reader, const char *upid
 {
     struct find_op find_op;
     struct atl_upid parts;
-    enum atl_code code = find_task(reader, upid, &find_op, &parts, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_task(reader, upid, &find_op, &parts, err));
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     (void)atl_spool_read(find_op.dir, find_op.past != NULL ? upid : "log",
                          ATL_TASK_LOG_MAX + ATL_TASK_LINE_MAX, &text); /* none yet: no lines */
@@ -393,14 +387,15 @@ enum atl_code atl_task_stop(struct atl_task_reader *reader, const char *upid, st
 {
     struct find_op find_op;
     struct atl_task_info info = {0};
-    enum atl_code code = find_task(reader, upid, &find_op, &info.parts, err);
-    if (code != ATL_OK || find_op.past != NULL)
-        return code;
+    ATL_TRY(find_task(reader, upid, &find_op, &info.parts, err));
+    if (find_op.past != NULL)
+        return ATL_OK;
     (void)atl_copy(info.upid, sizeof info.upid, upid);
     read_info(reader, find_op.dir, &info);
     if (info.state == ATL_TASK_STOPPED)
         return ATL_OK;
-    code = create_stop_file(find_op.dir, err); /* for a task that is queued or has not written its pid yet */
+    enum atl_code code =
+        create_stop_file(find_op.dir, err); /* for a task that is queued or has not written its pid yet */
     atl_spool_status_read(find_op.dir, &info);
     if (info.state != ATL_TASK_RUNNING || info.pid <= 1)
         return code;

@@ -236,12 +236,11 @@ enum atl_code atl_task_call_at(struct atl_task *task, const struct atl_task_call
                                struct atl_error *err)
 {
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(task, &bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(task, &bus, err));
     struct wait_op op;
     atl_ns retry_until =
         atl_clock_monotonic() + params->patience + (params->node != NULL ? NODE_RETRY_TIME : 0);
+    enum atl_code code = ATL_OK;
     for (;;) { /* the bus is new, and connecting to a busy node may take longer than one call waits */
         op = (struct wait_op){.arena = arena, .rpc = params->rpc, .err = err};
         code = call_once(task, bus, params, &op, err);

@@ -249,15 +249,11 @@ static enum atl_code identify_user(struct atl_authorizer *authorizer, const uint
     struct verified *slot = slot_of(authorizer, hash);
     if (slot->expires <= wall_clock(authorizer) || memcmp(slot->hash, hash, sizeof hash) != 0) {
         struct atl_assertion claims;
-        enum atl_code code = atl_assertion_read(bytes, size, arena, &claims, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_assertion_read(bytes, size, arena, &claims, err));
         if (!atl_revision_reached(authorizer->revision, (struct atl_revision){claims.epoch, claims.number}))
             return atl_fail(err, ATL_E_CONFLICT, NULL,
                             "the copy of the tree is older than the user's assertion");
-        code = verify_with_keys(authorizer, &claims, bytes, size, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(verify_with_keys(authorizer, &claims, bytes, size, err));
         struct verified fresh = {.expires = claims.expires,
                                  .has_stamp = claims.has_stamp,
                                  .stamp = claims.stamp,
@@ -318,10 +314,8 @@ static enum atl_code find_subject(struct atl_authorizer *authorizer, const char 
     struct atl_subject fresh;
     struct atl_arena scratch ATL_ARENA_AT_EXIT = {0};
     bool reuse = slot->subject != NULL && same_subject(slot->subject, user, token);
-    enum atl_code code = atl_subject_init(&fresh, authorizer->acl, user, token, now,
-                                          reuse ? &scratch : &authorizer->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_subject_init(&fresh, authorizer->acl, user, token, now, reuse ? &scratch : &authorizer->arena,
+                             err));
     if (!reuse) {
         slot->subject = atl_arena_new(&authorizer->arena, struct atl_subject);
         *slot->subject = fresh;
@@ -354,12 +348,9 @@ static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, co
             return ATL_OK;
         return atl_perm_check(rpc->perm, rpc->input, input, NULL, arena, err);
     }
-    enum atl_code code = identify_user(authorizer, assertion, assertion_size, arena, principal, err);
+    ATL_TRY(identify_user(authorizer, assertion, assertion_size, arena, principal, err));
     struct atl_subject *subject = NULL;
-    if (code == ATL_OK)
-        code = find_subject(authorizer, principal->user, principal->token, &subject, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_subject(authorizer, principal->user, principal->token, &subject, err));
     if (principal->token != NULL && (rpc->flags & ATL_R_NO_TOKEN) != 0)
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (API tokens may not call this)");
     if (rpc->perm == NULL && is_listed(rpc->callers, principal->service))
@@ -393,10 +384,9 @@ enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const st
     if (principal->user == NULL)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "No ticket");
     struct atl_subject *subject = NULL;
-    enum atl_code code = find_subject(authorizer, principal->user, principal->token, &subject, err);
-    if (code == ATL_OK)
-        *ret_subject = *subject;
-    return code;
+    ATL_TRY(find_subject(authorizer, principal->user, principal->token, &subject, err));
+    *ret_subject = *subject;
+    return ATL_OK;
 }
 
 enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer, const struct atl_principal *principal,
@@ -405,6 +395,6 @@ enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer, const st
     if (principal->user == NULL)
         return ATL_OK;
     struct atl_subject *subject = NULL;
-    enum atl_code code = find_subject(authorizer, principal->user, principal->token, &subject, err);
-    return code == ATL_OK ? atl_subject_need(subject, path, any, err) : code;
+    ATL_TRY(find_subject(authorizer, principal->user, principal->token, &subject, err));
+    return atl_subject_need(subject, path, any, err);
 }

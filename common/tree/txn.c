@@ -223,10 +223,7 @@ enum atl_code atl_store_get_wait(struct atl_bus *bus, const char *path, struct a
     Atoll__Store__V1__GetRequest request = pb_store_get_request();
     request.path = atl_arena_strdup(arena, path);
     const ProtobufCMessage *output = NULL;
-    enum atl_code code =
-        atl_bus_call_wait(bus, &atl_rpc_store_v1_Store_Get, &request.base, NULL, arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_bus_call_wait(bus, &atl_rpc_store_v1_Store_Get, &request.base, NULL, arena, &output, err));
     const Atoll__Store__V1__File *file = ((const Atoll__Store__V1__GetReply *)(const void *)output)->file;
     *ret_file = (struct atl_file){.path = file->path, .size = file->content.len};
     ret_file->bytes = atl_arena_strndup(arena, "", 0);

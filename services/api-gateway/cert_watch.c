@@ -40,9 +40,7 @@ static bool write_pair(FILE *file, const void *http)
 static enum atl_code load_certificate(struct gateway_cert_watch *watch, struct atl_error *err)
 {
     watch->tries_left--;
-    enum atl_code code = gateway_http_load_certificate(watch->http, watch->cert_file, watch->key_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(gateway_http_load_certificate(watch->http, watch->cert_file, watch->key_file, err));
     watch->tries_left = 0;
     atl_log(ATL_INFO, "certificate-loaded", "using the certificate '%s'", watch->cert_file);
     struct atl_error why;

@@ -84,11 +84,9 @@ static enum atl_code ensure_certificate(struct program *program, const struct at
     if (!is_absent(program->cert_file) || !is_absent(program->key_file))
         return ATL_OK;
     ATL_FREE_AT_EXIT char *names = atl_format("%s,localhost,127.0.0.1,::1", base->node);
-    enum atl_code code = atl_cert_create(names, program->cert_file, program->key_file, err);
-    if (code == ATL_OK)
-        atl_log(ATL_NOTICE, "certificate-made", "created the self-signed certificate '%s'",
-                program->cert_file);
-    return code;
+    ATL_TRY(atl_cert_create(names, program->cert_file, program->key_file, err));
+    atl_log(ATL_NOTICE, "certificate-made", "created the self-signed certificate '%s'", program->cert_file);
+    return ATL_OK;
 }
 
 static enum atl_code listen_all(struct gateway_http *http, struct atl_error *err)
@@ -97,9 +95,7 @@ static enum atl_code listen_all(struct gateway_http *http, struct atl_error *err
     char *rest = all;
     for (const char *one = strsep(&rest, ","); one != NULL; one = strsep(&rest, ",")) {
         uint16_t port = 0;
-        enum atl_code code = gateway_http_listen(http, one, &port, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(gateway_http_listen(http, one, &port, err));
         atl_log(ATL_INFO, "listening", "listening at %s, port %u", one, port);
     }
     return ATL_OK;
@@ -131,15 +127,10 @@ static enum atl_code start(struct atl_program *base, void **ret_self, struct atl
     struct program *program = atl_new0(struct program);
     *ret_self = program;
     struct gateway_http_options options = {.loop = base->loop};
-    enum atl_code code = parse_number("connections", connections, &options.connections_max, err);
-    if (code == ATL_OK)
-        code = parse_number("connections-per-address", per_address, &options.connections_per_address, err);
-    if (code == ATL_OK)
-        code = gateway_proxies_from_text(trusted_proxies, &options.proxies, err);
-    if (code == ATL_OK)
-        code = ensure_certificate(program, base, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(parse_number("connections", connections, &options.connections_max, err));
+    ATL_TRY(parse_number("connections-per-address", per_address, &options.connections_per_address, err));
+    ATL_TRY(gateway_proxies_from_text(trusted_proxies, &options.proxies, err));
+    ATL_TRY(ensure_certificate(program, base, err));
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/gateway", base->state_dir);
     program->cluster = gateway_cluster_open(&(const struct gateway_cluster_options){
         .bus = base->bus, .directory = base->directory, .dir = dir, .associate = associate});
@@ -160,10 +151,9 @@ static enum atl_code start(struct atl_program *base, void **ret_self, struct atl
                                                       .cert_file = program->cert_file,
                                                       .key_file = program->key_file,
                                                       .last_good_file = program->last_good_file};
-    code = gateway_cert_watch_init(&program->cert_watch, err);
-    if (code == ATL_OK)
-        code = open_spice(program, err);
-    return code == ATL_OK ? listen_all(program->http, err) : code;
+    ATL_TRY(gateway_cert_watch_init(&program->cert_watch, err));
+    ATL_TRY(open_spice(program, err));
+    return listen_all(program->http, err);
 }
 
 /* atoll-api-gateway --make-cert NAMES --cert FILE --key FILE */

@@ -218,9 +218,7 @@ enum atl_code gateway_spice_open(struct gateway *gateway, const char *address,
                                  struct gateway_spice **ret_spice, struct atl_error *err)
 {
     int fd = -1;
-    enum atl_code code = gateway_socket_listen(address, &fd, &gateway->spice_port, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(gateway_socket_listen(address, &fd, &gateway->spice_port, err));
     struct gateway_spice *spice = atl_new0(struct gateway_spice);
     spice->gateway = gateway;
     spice->fd = fd;

@@ -254,9 +254,7 @@ static enum atl_code connect_other(struct gateway_upload *upload, const Atoll__B
     struct atl_stream_offer offer;
     struct gateway *gateway = upload->call->gateway;
     int pair[2];
-    enum atl_code code = atl_stream_offer_unpack(message, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_stream_offer_unpack(message, &offer, err));
     if (gateway->relays >= RELAYS_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "there are %d uploads to other nodes already, try again later", RELAYS_MAX);

@@ -92,9 +92,7 @@ enum atl_code backup_start(struct atl_program *program, void **ret_self, struct 
     agent->bus = program->bus;
     open_tree(agent);
     for (size_t i = 0; i < ATL_COUNT(modules); i++) {
-        enum atl_code code = modules[i]->open(agent, &agent->module_states[i], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(modules[i]->open(agent, &agent->module_states[i], err));
         agent->module_count++;
     }
     /* Opened last, because it notifies the modules of tasks that ended while the agent was down. */

@@ -99,9 +99,7 @@ static enum atl_code open_output(struct cli_args *args, struct atl_error *err)
         args->count == CLI_PARAMS_MAX)
         return atl_fail(err, ATL_E_INVALID, "stdout",
                         "--stdout cannot be combined with --storage or --dumpdir");
-    enum atl_code code = make_folder(args, args->run_dir, "stdout", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(make_folder(args, args->run_dir, "stdout", err));
     (void)snprintf(file, sizeof file, "%s/archive", folder);
     ATL_CLOSE_AT_EXIT int input =
         mkfifo(file, 0600) == 0 ? open(file, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;

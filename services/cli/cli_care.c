@@ -25,9 +25,7 @@ static enum atl_code fetch(const struct cli_transport *transport, const struct a
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
-    enum atl_code code = transport->call(transport->self, rpc, NULL, 0, &json, &errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->call(transport->self, rpc, NULL, 0, &json, &errors, err));
     return atl_json_decode(rpc->output, json.data, json.length, arena, ret_output, err);
 }
 
@@ -128,9 +126,7 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
                                                 .input_size = protobuf_c_message_pack(&call.base, input),
                                                 .capture = ATL_PROCESS_CAPTURE_MAX,
                                                 .timeout = rpc->deadline_ms * ATL_MS};
-    enum atl_code code = atl_process_run(&options, &output, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_process_run(&options, &output, NULL, err));
     const Atoll__Node__V1__HostAnswer *answer =
         (const void *)atl_unpack(&atl_msg_node_v1_HostAnswer, output.data, output.length, arena);
     *ret_reply = answer != NULL && answer->code == ATL_OK

@@ -15,10 +15,8 @@ enum atl_code cli_ceph_confirm(struct cli_args *args, const struct cli_transport
     if (args->command->rpc != &atl_rpc_ceph_v1_Cluster_Setup || strcmp(args->noun, "api") == 0 ||
         cli_args_value(args, "digest") != NULL || !isatty(STDIN_FILENO))
         return ATL_OK;
-    const enum atl_code code = transport->call(transport->self, &atl_rpc_ceph_v1_Cluster_GetPlan,
-                                               args->params, args->count, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->call(transport->self, &atl_rpc_ceph_v1_Cluster_GetPlan, args->params, args->count,
+                            &json, errors, err));
     (void)cli_ceph_text(&atl_rpc_ceph_v1_Cluster_GetPlan, json.data, &text);
     (void)fputs(text.data, stderr);
     if (strstr(json.data, "\"problems\":[]") == NULL)

@@ -70,9 +70,7 @@ static enum atl_code load_public_key(struct authorization *op, struct atl_error 
     if (has_public_key(op->args))
         return atl_fail(err, ATL_E_INVALID, "load-cert", "give either --load-cert or --public-key");
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = cli_input_read(path, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_input_read(path, &bytes, err));
     struct atl_warnings warnings = {.arena = op->arena, .file = cli_input_name(path)};
     const char *text = cli_text_value(bytes.data, bytes.length, &warnings);
     if (text == NULL)
@@ -127,17 +125,15 @@ static enum atl_code save_file(const struct authorization *op, enum file file, z
 static enum atl_code prepare_files(struct authorization *op, struct atl_error *err)
 {
     bool needs_pair = !has_public_key(op->args);
-    enum atl_code code = create_files(op, needs_pair ? FILES : 1, err);
-    if (code != ATL_OK || !needs_pair)
-        return code;
+    ATL_TRY(create_files(op, needs_pair ? FILES : 1, err));
+    if (!needs_pair)
+        return ATL_OK;
     CERTIFICATE_AT_EXIT zcert_t *pair = zcert_new();
     if (pair == NULL)
         return atl_fail(err, ATL_E_STATE, "save-cert", "czmq cannot create a key pair");
-    code = save_file(op, PUBLIC_FILE, pair, err);
-    if (code != ATL_OK)
-        return code;
-    code = save_file(op, SECRET_FILE, pair, err);
-    return code == ATL_OK ? set_public_key(op, pair, err) : code;
+    ATL_TRY(save_file(op, PUBLIC_FILE, pair, err));
+    ATL_TRY(save_file(op, SECRET_FILE, pair, err));
+    return set_public_key(op, pair, err);
 }
 
 static enum atl_code save_server_key(const struct authorization *op, const char *json, struct atl_error *err)
@@ -155,16 +151,14 @@ static enum atl_code authorize_key(struct authorization *op, const struct cli_tr
                                    struct atl_buf *ret_json, struct atl_errors *errors, struct atl_error *err)
 {
     struct cli_args *args = op->args;
-    enum atl_code code = args->load_cert != NULL ? load_public_key(op, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
-    code = args->save_cert != NULL ? prepare_files(op, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
-    code = transport->call(transport->self, args->command->rpc, args->params, args->count, ret_json, errors,
-                           err);
-    if (code != ATL_OK || args->save_cert == NULL)
-        return code;
+    if (args->load_cert != NULL)
+        ATL_TRY(load_public_key(op, err));
+    if (args->save_cert != NULL)
+        ATL_TRY(prepare_files(op, err));
+    ATL_TRY(transport->call(transport->self, args->command->rpc, args->params, args->count, ret_json, errors,
+                            err));
+    if (args->save_cert == NULL)
+        return ATL_OK;
     op->created_count = 0; /* the key is authorized, so its files stay */
     return save_server_key(op, ret_json->data, err);
 }

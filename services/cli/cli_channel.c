@@ -54,9 +54,7 @@ enum atl_code cli_channel_connect(const Atoll__Console__V1__Offer *offer, struct
                                   struct atl_error *err)
 {
     struct atl_console console = {.fd = -1};
-    enum atl_code code = atl_console_connect(offer, &console, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_console_connect(offer, &console, err));
     struct atl_console *self = atl_new0(struct atl_console);
     *self = console;
     *ret_channel = (struct cli_channel){

@@ -165,11 +165,8 @@ static enum atl_code run_session(struct cli_args *args, const struct cli_transpo
                                             strcmp(args->command->verb, "shell") == 0};
     terminal.expects_prompt = terminal.is_shell || strcmp(args->command->verb, "enter") == 0;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for SIGPIPE */
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    if (code == ATL_OK)
-        code = transport->call(transport->self, method, args->params, args->count, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(transport->call(transport->self, method, args->params, args->count, &json, errors, err));
     const struct cli_session session = {.rpc = rpc,
                                         .params = args->params,
                                         .count = args->count,
@@ -178,11 +175,9 @@ static enum atl_code run_session(struct cli_args *args, const struct cli_transpo
     const char *user = cli_json_text(json.data, "user", arena);
     if (session.port == NULL || session.ticket == NULL || user == NULL)
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "the answer has no console ticket");
-    code = transport->attach(transport->self, &session, &terminal.channel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->attach(transport->self, &session, &terminal.channel, err));
     atl_buf_printf(&terminal.unsent, "%s:%s\n", user, session.ticket);
-    code = run_raw(&terminal, err);
+    enum atl_code code = run_raw(&terminal, err);
     atl_buf_done(&terminal.unsent);
     terminal.channel.close(terminal.channel.self);
     const char *upid = cli_json_text(json.data, "upid", arena);

@@ -133,12 +133,10 @@ static enum atl_code open_as_child(struct copy *copy, int init, int *ret_fd, str
         return atl_fail(err, ATL_E_IO, NULL, "cannot enter the container: %s", strerror(errno));
     if (!copy->pushes)
         return open_regular(copy->source, O_RDONLY, 0, ret_fd, err);
-    enum atl_code code = find_id("user", copy->user, "/etc/passwd", &copy->uid, err);
-    if (code == ATL_OK)
-        code = find_id("group", copy->group, "/etc/group", &copy->gid, err);
-    if (code == ATL_OK)
-        code = open_regular(copy->destination, O_WRONLY | O_CREAT, first_mode(copy), ret_fd, err);
-    return code == ATL_OK ? prepare_destination(copy, *ret_fd, err) : code;
+    ATL_TRY(find_id("user", copy->user, "/etc/passwd", &copy->uid, err));
+    ATL_TRY(find_id("group", copy->group, "/etc/group", &copy->gid, err));
+    ATL_TRY(open_regular(copy->destination, O_WRONLY | O_CREAT, first_mode(copy), ret_fd, err));
+    return prepare_destination(copy, *ret_fd, err);
 }
 
 /* The child's answer is an error, or ATL_OK and a descriptor. */
@@ -241,10 +239,15 @@ enum atl_code cli_container_copy(const struct cli_args *args, const char *entran
     ATL_CLOSE_AT_EXIT int to = -1;
     if (init < 0)
         return err->code;
-    enum atl_code code = perms != NULL ? cli_mode_from_text(perms, &copy.mode, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = pushes ? open_host_source(&copy, &from, err) : open_inside(&copy, init, &from, err);
-    if (code == ATL_OK)
-        code = pushes ? open_inside(&copy, init, &to, err) : open_host_destination(&copy, &to, err);
-    return code == ATL_OK ? copy_data(&copy, from, to, err) : code;
+    if (perms != NULL)
+        ATL_TRY(cli_mode_from_text(perms, &copy.mode, err));
+    if (pushes)
+        ATL_TRY(open_host_source(&copy, &from, err));
+    else
+        ATL_TRY(open_inside(&copy, init, &from, err));
+    if (pushes)
+        ATL_TRY(open_inside(&copy, init, &to, err));
+    else
+        ATL_TRY(open_host_destination(&copy, &to, err));
+    return copy_data(&copy, from, to, err);
 }

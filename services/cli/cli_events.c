@@ -80,9 +80,8 @@ static enum atl_code poll_once(struct follow_op *op, const struct cli_transport 
     if (args->node != NULL)
         params[count++] = (struct atl_param){"node", args->node};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    enum atl_code code =
-        transport->call(transport->self, args->command->rpc, params, count, &json, errors, err);
-    return code == ATL_OK ? print_answer(op, json.data, err) : code;
+    ATL_TRY(transport->call(transport->self, args->command->rpc, params, count, &json, errors, err));
+    return print_answer(op, json.data, err);
 }
 
 /*
@@ -93,12 +92,10 @@ static enum atl_code reopen_transport(struct cli_args *args, struct cli_transpor
                                       struct atl_error *err)
 {
     struct cli_transport fresh = {0};
-    enum atl_code code = cli_open(args, &fresh, err);
-    if (code == ATL_OK) {
-        transport->close(transport->self);
-        *transport = fresh;
-    }
-    return code;
+    ATL_TRY(cli_open(args, &fresh, err));
+    transport->close(transport->self);
+    *transport = fresh;
+    return ATL_OK;
 }
 
 static bool is_temporary(enum atl_code code)
@@ -110,11 +107,10 @@ enum atl_code cli_events_follow(struct cli_args *args, struct cli_transport *tra
                                 struct atl_errors *errors, struct atl_error *err)
 {
     struct follow_op op = {.args = args};
-    enum atl_code code = poll_once(&op, transport, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(poll_once(&op, transport, errors, err));
     op.is_subscribed = true;
     (void)fprintf(stderr, "atoll: following events after %s\n", op.since);
+    enum atl_code code = ATL_OK;
     for (;;) {
         bool has_failed = code != ATL_OK;
         code = poll_once(&op, transport, errors, err);

@@ -13,9 +13,9 @@ enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
 static enum atl_code add_input(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
-    enum atl_code code = cli_input_read("-", &input, err);
-    if (code != ATL_OK || input.length == 0)
-        return code;
+    ATL_TRY(cli_input_read("-", &input, err));
+    if (input.length == 0)
+        return ATL_OK;
     if (strlen(input.data) != input.length)
         return atl_fail(err, ATL_E_INVALID, "pass-stdin", "--pass-stdin passes only text");
     return cli_args_add(args, "input-data", atl_arena_strdup(arena, input.data), err);
@@ -68,19 +68,16 @@ enum atl_code cli_exec_run(struct cli_args *args, const struct cli_transport *tr
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     json_object *result = NULL;
-    enum atl_code code = cli_params_read(args, arena, err);
-    if (code == ATL_OK && cli_link_flag(args, "pass-stdin", false))
-        code = add_input(args, arena, err);
-    if (code == ATL_OK)
-        code = cli_node_add(args, transport, arena, err);
-    if (code == ATL_OK)
-        code = transport->call(transport->self, args->command->rpc, args->params, args->count, &json, errors,
-                               err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_params_read(args, arena, err));
+    if (cli_link_flag(args, "pass-stdin", false))
+        ATL_TRY(add_input(args, arena, err));
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(
+        transport->call(transport->self, args->command->rpc, args->params, args->count, &json, errors, err));
     const char *pid = cli_json_text(json.data, "pid", arena);
     if (pid == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the answer has no pid");
+    enum atl_code code = ATL_OK;
     if (cli_link_flag(args, "synchronous", true))
         code = wait_for_result(args, transport, pid, &result, err);
     if (result == NULL)

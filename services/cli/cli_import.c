@@ -41,11 +41,10 @@ static enum atl_code read_config(const struct import *import, json_object **ret_
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
     const struct atl_param params[] = {{"node", import->node}, {"vmid", import->vmid}};
-    enum atl_code code = import->transport->call(import->transport->self, &atl_rpc_qemu_v1_Qemu_GetConfig,
-                                                 params, ATL_COUNT(params), &json, &errors, err);
-    if (code == ATL_OK)
-        *ret_config = json_tokener_parse(json.data);
-    return code;
+    ATL_TRY(import->transport->call(import->transport->self, &atl_rpc_qemu_v1_Qemu_GetConfig, params,
+                                    ATL_COUNT(params), &json, &errors, err));
+    *ret_config = json_tokener_parse(json.data);
+    return ATL_OK;
 }
 
 /* Picks an unused drive, so that no disk of the guest is replaced. */
@@ -114,16 +113,14 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
     struct atl_errors errors = {0};
     json_object *config = NULL;
     const size_t drive = args->count - 1; /* cli_link_finish() has added it last */
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_node_add(args, transport, arena, err));
     struct import import = {.transport = transport,
                             .arena = arena,
                             .node = cli_args_value(args, "node"),
                             .vmid = cli_args_value(args, "vmid"),
                             .drive = &args->params[drive]};
     bool is_temporary = cli_link_value(args, "target-disk") == NULL;
-    code = resolve_source_path(&import, err);
+    enum atl_code code = resolve_source_path(&import, err);
     if (code == ATL_OK && is_temporary)
         code = read_config(&import, &config, err);
     if (code == ATL_OK && is_temporary)

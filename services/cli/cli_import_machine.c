@@ -51,13 +51,12 @@ static enum atl_code read_ovf(const char *manifest, struct atl_arena *arena, str
         return atl_fail(err, ATL_E_INVALID, "manifest",
                         "upload '%s' as content import and use qm import, or unpack it with tar -xf",
                         manifest);
-    enum atl_code code = cli_input_read(manifest, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_input_read(manifest, &text, err));
     if (atl_xml_read(text.data, text.length, arena, &envelope, &cause) != ATL_OK ||
         atl_ovf_read(envelope, &machine, &cause) != ATL_OK ||
         atl_machine_translate(&machine, "ovf", &metadata, &cause) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "manifest", "%s: %s", manifest, cause.text);
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < metadata->disks->n_entry; i++)
         if (metadata->disks->entry[i]->value->volid != NULL)
             code = find_image(manifest, metadata->disks->entry[i]->value, arena, err);
@@ -75,14 +74,12 @@ static enum atl_code ask_storage(struct cli_args *args, const struct cli_transpo
                         "'%s' is not a volume such as local:import/app.ova; upload the file first", source);
     if (cli_link_value(args, "storage") == NULL)
         return atl_fail(err, ATL_E_INVALID, "storage", "--storage is missing; see --help");
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_node_add(args, transport, arena, err));
     const struct atl_param params[] = {{"node", cli_args_value(args, "node")},
                                        {"storage", atl_arena_strndup(arena, source, strcspn(source, ":"))},
                                        {"volume", source}};
-    code = transport->call(transport->self, &atl_rpc_storage_v1_Imports_GetImportMetadata, params,
-                           ATL_COUNT(params), json, &errors, err);
+    enum atl_code code = transport->call(transport->self, &atl_rpc_storage_v1_Imports_GetImportMetadata,
+                                         params, ATL_COUNT(params), json, &errors, err);
     return errors.count > 0 && strstr(err->text, "verification failed") != NULL
                ? atl_fail(err, code, "source", "%s", errors.items[0].text)
                : code;
@@ -92,11 +89,10 @@ enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transpo
                                  struct atl_arena *arena, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const enum atl_code code = args->link.form == CLI_FORM_OVF
-                                   ? read_ovf(cli_link_value(args, "manifest"), arena, &json, err)
-                                   : ask_storage(args, transport, arena, &json, err);
-    if (code != ATL_OK)
-        return code;
+    if (args->link.form == CLI_FORM_OVF)
+        ATL_TRY(read_ovf(cli_link_value(args, "manifest"), arena, &json, err));
+    else
+        ATL_TRY(ask_storage(args, transport, arena, &json, err));
     ATL_JSON_AT_EXIT json_object *metadata = json_tokener_parse(json.data);
     for (const char **warning = cli_machine_warnings(args, metadata, arena); *warning != NULL; warning++)
         cli_warn(*warning);

@@ -101,11 +101,11 @@ static enum atl_code read_secret(struct atl_param *param, struct atl_arena *aren
     const char *path = param->value + (param->value[0] == '@');
     struct atl_warnings warnings = {.arena = arena, .file = cli_input_name(path)};
     bool from_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
-    enum atl_code code =
-        from_stdin ? read_hidden(param->name, &bytes, err) : cli_input_read(path, &bytes, err);
-    return code == ATL_OK ? set_parsed_value(param, cli_text_password(bytes.data, bytes.length, &warnings),
-                                             &warnings, err)
-                          : code;
+    if (from_stdin)
+        ATL_TRY(read_hidden(param->name, &bytes, err));
+    else
+        ATL_TRY(cli_input_read(path, &bytes, err));
+    return set_parsed_value(param, cli_text_password(bytes.data, bytes.length, &warnings), &warnings, err);
 }
 
 /* The value is the keys themselves, FILE, @FILE or -. */
@@ -122,11 +122,9 @@ static enum atl_code read_keys(struct atl_param *param, bool url_encoded, struct
         return set_parsed_value(
             param, cli_text_keys(param->value, strlen(param->value), url_encoded, &warnings), &warnings, err);
     warnings.file = cli_input_name(path);
-    enum atl_code code = cli_input_read(path, &bytes, err);
-    return code == ATL_OK
-               ? set_parsed_value(param, cli_text_keys(bytes.data, bytes.length, url_encoded, &warnings),
-                                  &warnings, err)
-               : code;
+    ATL_TRY(cli_input_read(path, &bytes, err));
+    return set_parsed_value(param, cli_text_keys(bytes.data, bytes.length, url_encoded, &warnings), &warnings,
+                            err);
 }
 
 /* "@home" is ordinary text unless such a file exists. "@/...", "@./..." and "@../..." are always files. */
@@ -152,9 +150,7 @@ static enum atl_code read_text(struct atl_param *param, struct atl_arena *arena,
     }
     if (from_stdin && isatty(STDIN_FILENO))
         (void)fprintf(stderr, "%s (end with Ctrl-D):\n", param->name);
-    enum atl_code code = cli_input_read(path, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_input_read(path, &bytes, err));
     return set_parsed_value(param, cli_text_value(bytes.data, bytes.length, &warnings), &warnings, err);
 }
 
@@ -181,12 +177,8 @@ static enum atl_code read_whole_file(struct atl_param *param, struct atl_arena *
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     const char *path = param->value + (param->value[0] == '@');
     struct atl_warnings warnings = {.arena = arena, .file = cli_input_name(path)};
-    enum atl_code code = cli_input_read(path, &bytes, err);
-    if (code != ATL_OK)
-        return code;
-    code = set_parsed_value(param, cli_text_value(bytes.data, bytes.length, &warnings), &warnings, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_input_read(path, &bytes, err));
+    ATL_TRY(set_parsed_value(param, cli_text_value(bytes.data, bytes.length, &warnings), &warnings, err));
     if (strcmp(param->name, "data") == 0)
         param->value = atl_base64_encode(param->value, strlen(param->value), arena);
     return ATL_OK;

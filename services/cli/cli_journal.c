@@ -34,13 +34,8 @@ static enum atl_code print_lines(const struct cli_args *args, const struct cli_t
     else if (cli_args_value(args, "lastentries") == NULL && cli_args_value(args, "since") == NULL)
         params[count++] = (struct atl_param){"lastentries", "50"};
     ProtobufCMessage *output = NULL;
-    enum atl_code code =
-        transport->call(transport->self, args->command->rpc, params, count, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_json_decode(args->command->rpc->output, json.data, json.length, &arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->call(transport->self, args->command->rpc, params, count, &json, errors, err));
+    ATL_TRY(atl_json_decode(args->command->rpc->output, json.data, json.length, &arena, &output, err));
     const Atoll__Node__V1__JournalReply *reply = (const void *)output;
     for (size_t i = 1; i + 1 < reply->n_line; i++)
         (void)puts(reply->line[i]);
@@ -53,12 +48,9 @@ enum atl_code cli_journal_run(struct cli_args *args, const struct cli_transport 
                               struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
 {
     char cursor[CURSOR_MAX] = "";
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    if (code != ATL_OK)
-        return code;
-    code = print_lines(args, transport, cursor, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(print_lines(args, transport, cursor, errors, err));
+    enum atl_code code = ATL_OK;
     while (args->follows && (code == ATL_OK || code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE)) {
         (void)atl_wait_sleep(ATL_SECOND, NULL);
         code = print_lines(args, transport, cursor, errors, err);

@@ -71,12 +71,11 @@ static enum atl_code add_login(struct launch *launch, struct atl_error *err)
     const bool needs_login = (launch->has_cloudinit || !launch->is_vm) &&
                              cli_args_value(args, keys) == NULL && cli_args_value(args, "cicustom") == NULL;
     const char *path = needs_login ? find_public_key(launch->arena) : NULL;
-    enum atl_code code = path != NULL ? cli_args_add(args, keys, path, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = cli_params_read(args, launch->arena, err);
-    if (code != ATL_OK || !needs_login || !launch->is_vm || path != NULL ||
-        cli_args_value(args, "cipassword") != NULL)
-        return code;
+    if (path != NULL)
+        ATL_TRY(cli_args_add(args, keys, path, err));
+    ATL_TRY(cli_params_read(args, launch->arena, err));
+    if (!needs_login || !launch->is_vm || path != NULL || cli_args_value(args, "cipassword") != NULL)
+        return ATL_OK;
     launch->password = make_password(launch->arena);
     return cli_args_add(args, "cipassword", launch->password, err);
 }
@@ -89,8 +88,10 @@ static enum atl_code start_task(struct launch *launch, struct atl_buf *json, str
 {
     struct cli_args *args = launch->args;
     const bool picks_id = cli_args_value(args, "vmid") == NULL;
-    enum atl_code code = picks_id ? cli_args_add(args, "vmid", "", err) : ATL_OK;
-    for (int tries = 1; code == ATL_OK; tries++) {
+    if (picks_id)
+        ATL_TRY(cli_args_add(args, "vmid", "", err));
+    enum atl_code code = ATL_OK;
+    for (int tries = 1;; tries++) {
         ATL_BUF_AT_EXIT struct atl_buf id = {0};
         if (picks_id && call(launch, &atl_rpc_cluster_v1_Cluster_GetNextId, NULL, 0, &id, err) != ATL_OK)
             return err->code;
@@ -107,7 +108,7 @@ static enum atl_code start_task(struct launch *launch, struct atl_buf *json, str
             return code;
         code = ATL_OK;
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- the address --- */
@@ -212,10 +213,10 @@ static enum atl_code finish_launch(struct launch *launch, const char *upid, stru
 {
     const char *start = cli_args_value(launch->args, "start");
     bool starts = cli_args_value(launch->args, "template") == NULL;
-    enum atl_code code = launch->prints_text ? cli_task_follow(launch->transport, upid, err)
-                                             : cli_task_wait(launch->transport, upid, err);
-    if (code != ATL_OK)
-        return code;
+    if (launch->prints_text)
+        ATL_TRY(cli_task_follow(launch->transport, upid, err));
+    else
+        ATL_TRY(cli_task_wait(launch->transport, upid, err));
     if (start != NULL)
         (void)atl_bool_from_text(start, &starts); /* the node has accepted it */
     const bool waits = starts && (launch->has_cloudinit || !launch->is_vm);
@@ -243,13 +244,9 @@ enum atl_code cli_launch_run(struct cli_args *args, const struct cli_transport *
                                 args->output == CLI_OUTPUT_AUTO || args->output == CLI_OUTPUT_TABLE};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     launch.has_cloudinit = launch.is_vm && image != NULL && strstr(image, ":iso/") == NULL;
-    enum atl_code code = add_login(&launch, err);
-    if (code == ATL_OK)
-        code = cli_node_add(args, transport, arena, err);
-    if (code == ATL_OK)
-        code = start_task(&launch, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(add_login(&launch, err));
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(start_task(&launch, &json, errors, err));
     const char *upid = cli_upid_of(arena, json.data);
     if (upid == NULL || launch.vmid == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "the node has started no task");

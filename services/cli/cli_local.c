@@ -111,9 +111,9 @@ static enum atl_code open_cluster_bus(struct local *local, struct atl_error *err
     atl_directory_persist(local->directory, atl_arena_format(&local->arena, "%s/directory", folder));
     if (atl_directory_node(local->directory, local->node) == NULL)
         return ATL_OK; /* not in a cluster */
-    enum atl_code code = atl_bus_open(&options, &local->cluster_bus, err);
+    ATL_TRY(atl_bus_open(&options, &local->cluster_bus, err));
     const struct atl_bus_cluster cluster = {.directory = local->directory, .key_file = key_file};
-    return code == ATL_OK ? atl_bus_join_cluster(local->cluster_bus, &cluster, err) : code;
+    return atl_bus_join_cluster(local->cluster_bus, &cluster, err);
 }
 
 /*
@@ -266,9 +266,7 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
         return atl_fail(err, code, NULL, "Parameter verification failed.");
     struct answer answer = {.rpc = rpc, .json = ret_json, .errors = errors, .err = err};
     struct route route;
-    code = find_route(local, rpc, params, count, &route, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_route(local, rpc, params, count, &route, err));
     bool as_user = rpc->perm != NULL;
     struct atl_call_options options = {.assertion = as_user ? local->assertion : NULL,
                                        .assertion_size = as_user ? local->assertion_size : 0,
@@ -312,15 +310,13 @@ static enum atl_code local_upload(struct local *local, const struct atl_rpc *rpc
 {
     struct cli_file file;
     struct atl_param *sent = atl_arena_array(&local->arena, struct atl_param, count + 1);
-    enum atl_code code = cli_file_open(params, count, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_file_open(params, count, &file, err));
     memcpy(sent, params, count * sizeof *params);
     for (size_t i = 0; i < count; i++)
         if (strcmp(sent[i].name, "filename") == 0)
             sent[i].value = file.name;
     sent[count].name = "tmpfilename";
-    code = send_file(local, params, count, &file, &sent[count].value, err);
+    enum atl_code code = send_file(local, params, count, &file, &sent[count].value, err);
     cli_file_close(&file);
     return code == ATL_OK ? call_method(local, rpc, sent, count + 1, ret_json, errors, err) : code;
 }
@@ -389,9 +385,7 @@ enum atl_code cli_local_send(const struct cli_args *args, const struct atl_rpc *
                              const ProtobufCMessage **ret_output, struct atl_error *err)
 {
     struct cli_transport transport = {0};
-    enum atl_code code = cli_local_open(args, &transport, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_local_open(args, &transport, err));
     struct local *local = transport.self;
     atl_assert(local != NULL);
     struct answer answer = {.rpc = rpc, .arena = arena, .err = err};

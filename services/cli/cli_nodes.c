@@ -13,9 +13,7 @@ static enum atl_code fetch_list(const struct cli_transport *transport, const str
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
-    enum atl_code code = transport->call(transport->self, rpc, params, count, &json, &errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->call(transport->self, rpc, params, count, &json, &errors, err));
     json_object *answer = json_tokener_parse(json.data);
     if (!json_object_is_type(answer, json_type_array)) {
         (void)json_object_put(answer);
@@ -36,9 +34,7 @@ static enum atl_code only_node(const struct cli_transport *transport, struct atl
                                const char **ret_node, struct atl_error *err)
 {
     json_object *list = NULL;
-    enum atl_code code = fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListNodes, NULL, 0, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListNodes, NULL, 0, &list, err));
     size_t count = json_object_array_length(list);
     if (count == 1)
         *ret_node = atl_arena_strdup(arena, text_of(json_object_array_get_idx(list, 0), "node"));
@@ -182,25 +178,24 @@ static enum atl_code guess_node(const struct cli_args *args, const struct cli_tr
 enum atl_code cli_node_add(struct cli_args *args, const struct cli_transport *transport,
                            struct atl_arena *arena, struct atl_error *err)
 {
-    enum atl_code code = add_task(args, transport, arena, err);
-    for (size_t i = 0; code == ATL_OK && i < args->count; i++)
+    ATL_TRY(add_task(args, transport, arena, err));
+    for (size_t i = 0; i < args->count; i++)
         if (strcmp(args->params[i].name, "node") == 0)
-            code = resolve_localhost(transport, arena, &args->params[i].value, err);
-    if (code != ATL_OK || atl_message_field(args->command->rpc->input, "node") == NULL ||
-        param_value(args, "node") != NULL)
-        return code;
+            ATL_TRY(resolve_localhost(transport, arena, &args->params[i].value, err));
+    if (atl_message_field(args->command->rpc->input, "node") == NULL || param_value(args, "node") != NULL)
+        return ATL_OK;
     /* An optional node is a filter or a setting, such as that of a backup job. It needs an option. */
     const bool is_needed =
         in_path(args, "node") ||
         (atl_message_field(args->command->rpc->input, "node")->flags & ATL_F_REQUIRED) != 0;
     const char *node = args->node == NULL && is_needed ? getenv("ATOLL_NODE") : args->node;
     if (node == NULL && in_path(args, "node"))
-        code = guess_node(args, transport, arena, &node, err);
-    if (code == ATL_OK && node != NULL)
-        code = resolve_localhost(transport, arena, &node, err);
-    if (code == ATL_OK && node != NULL && args->count < CLI_PARAMS_MAX)
+        ATL_TRY(guess_node(args, transport, arena, &node, err));
+    if (node != NULL)
+        ATL_TRY(resolve_localhost(transport, arena, &node, err));
+    if (node != NULL && args->count < CLI_PARAMS_MAX)
         args->params[args->count++] = (struct atl_param){.name = "node", .value = node};
-    return code;
+    return ATL_OK;
 }
 
 /* --- all nodes --- */
@@ -311,11 +306,10 @@ enum atl_code cli_call_all_nodes(const struct cli_args *args, const struct cli_t
                                  struct atl_buf *ret_json, struct atl_error *err)
 {
     json_object *nodes = NULL;
-    enum atl_code code = fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListNodes, NULL, 0, &nodes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListNodes, NULL, 0, &nodes, err));
     struct gather_op g = {.args = args, .transport = transport, .rows = json_object_new_array()};
     size_t count = json_object_array_length(nodes);
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < count && code == ATL_OK; i++) {
         json_object *row = json_object_array_get_idx(nodes, i);
         bool is_online = strcmp(text_of(row, "status"), "online") == 0;

@@ -41,11 +41,9 @@ static enum atl_code call(const struct pve_op *op, const struct atl_rpc *rpc, co
                           size_t count, json_object **ret_data)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const enum atl_code code =
-        op->transport->call(op->transport->self, rpc, params, count, &json, op->errors, op->err);
-    if (code == ATL_OK)
-        *ret_data = json_tokener_parse(json.data);
-    return code;
+    ATL_TRY(op->transport->call(op->transport->self, rpc, params, count, &json, op->errors, op->err));
+    *ret_data = json_tokener_parse(json.data);
+    return ATL_OK;
 }
 
 static enum atl_code set_param(const struct pve_op *op, const char *name, const char *value)
@@ -96,8 +94,8 @@ static enum atl_code pack(const struct pve_op *op, const char *folder, const cha
         .capture = 4096,
         .on_output = on_packed,
         .timeout = 10 * ATL_MINUTE};
-    const enum atl_code code = atl_process_wait(&options, on_tar_end, &packer, op->err);
-    return code == ATL_OK ? packer.code : code;
+    ATL_TRY(atl_process_wait(&options, on_tar_end, &packer, op->err));
+    return packer.code;
 }
 
 /* The newest changes of a config.db are in the file beside it. */
@@ -114,10 +112,8 @@ static enum atl_code read_source(const struct pve_op *op, const char *given, str
     const char *log = path != NULL ? atl_arena_format(op->arena, "%s-wal", path) : NULL;
     if (log != NULL && access(log, F_OK) == 0)
         return pack(op, "/", path + 1, log + 1, bytes);
-    const enum atl_code code = atl_fs_read(name, SOURCE_BYTES_MAX, NULL, bytes, op->err);
-    return code == ATL_OK && bytes->length == 0
-               ? atl_fail(op->err, ATL_E_INVALID, "source", "'%s' is empty", given)
-               : code;
+    ATL_TRY(atl_fs_read(name, SOURCE_BYTES_MAX, NULL, bytes, op->err));
+    return bytes->length == 0 ? atl_fail(op->err, ATL_E_INVALID, "source", "'%s' is empty", given) : ATL_OK;
 }
 
 static enum atl_code upload_source(const struct pve_op *op)
@@ -125,7 +121,8 @@ static enum atl_code upload_source(const struct pve_op *op)
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     const char *name = cli_args_value(op->args, "source");
     const char *id = NULL;
-    enum atl_code code = read_source(op, name, &bytes);
+    ATL_TRY(read_source(op, name, &bytes));
+    enum atl_code code = ATL_OK;
     for (size_t at = 0; at < bytes.length && code == ATL_OK; at += PART_BYTES) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         ATL_JSON_AT_EXIT json_object *reply = NULL;
@@ -178,9 +175,7 @@ static enum atl_code print_status(const struct pve_op *op)
 {
     ATL_JSON_AT_EXIT json_object *status = NULL;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    const enum atl_code code = call(op, &atl_rpc_import_v1_Pve_GetStatus, NULL, 0, &status);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call(op, &atl_rpc_import_v1_Pve_GetStatus, NULL, 0, &status));
     cli_report_status_text(status, &text);
     (void)fputs(text.data, cli_wants_table(op->args) ? stdout : stderr);
     return ATL_OK;
@@ -197,17 +192,16 @@ static void print_log_line(const char *line, void *user)
 static enum atl_code run_task(const struct pve_op *op, bool is_dry, json_object **ret_report)
 {
     ATL_JSON_AT_EXIT json_object *answer = NULL;
-    enum atl_code code = set_param(op, "dry-run", is_dry ? "1" : "0");
-    if (code == ATL_OK)
-        code = call(op, &atl_rpc_import_v1_Pve_Import, op->args->params, op->args->count, &answer);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(set_param(op, "dry-run", is_dry ? "1" : "0"));
+    ATL_TRY(call(op, &atl_rpc_import_v1_Pve_Import, op->args->params, op->args->count, &answer));
     const char *upid = answer != NULL ? json_object_get_string(answer) : "";
     if (op->args->no_follow)
         return cli_print_answer(op->args, json_object_to_json_string(answer), op->err);
-    code = is_dry ? cli_task_wait(op->transport, upid, op->err)
-                  : cli_task_read(op->transport, upid, print_log_line, NULL, op->err);
-    return code == ATL_OK ? read_report(op, upid, ret_report) : code;
+    if (is_dry)
+        ATL_TRY(cli_task_wait(op->transport, upid, op->err));
+    else
+        ATL_TRY(cli_task_read(op->transport, upid, print_log_line, NULL, op->err));
+    return read_report(op, upid, ret_report);
 }
 
 static enum atl_code carry_out(const struct pve_op *op, json_object *plan)
@@ -217,14 +211,13 @@ static enum atl_code carry_out(const struct pve_op *op, json_object *plan)
     const char *question = cli_args_value(op->args, "token") != NULL
                                ? "Shut these guests down on the source, and move them?"
                                : "Import this?";
-    enum atl_code code = is_shown && isatty(STDIN_FILENO) ? cli_ask(question, op->err) : ATL_OK;
-    if (code == ATL_OK)
-        code = run_task(op, false, &report);
+    if (is_shown && isatty(STDIN_FILENO))
+        ATL_TRY(cli_ask(question, op->err));
+    ATL_TRY(run_task(op, false, &report));
     /* The import finds missing volumes only after it has added their storages. */
-    if (code == ATL_OK &&
-        (!is_shown || cli_report_count(report, "warning") != cli_report_count(plan, "warning")))
-        code = print_report(op, report, "warning");
-    return code == ATL_OK ? print_status(op) : code;
+    if (!is_shown || cli_report_count(report, "warning") != cli_report_count(plan, "warning"))
+        ATL_TRY(print_report(op, report, "warning"));
+    return print_status(op);
 }
 
 static enum atl_code run_import(const struct pve_op *op)
@@ -234,15 +227,15 @@ static enum atl_code run_import(const struct pve_op *op)
     bool is_dry = false;
     if (dry_run != NULL && !atl_bool_from_text(dry_run, &is_dry))
         return atl_fail(op->err, ATL_E_INVALID, "dry-run", "--dry-run must be 0 or 1");
-    enum atl_code code = cli_params_read(op->args, op->arena, op->err);
-    if (code == ATL_OK && cli_args_value(op->args, "token") == NULL)
-        code = upload_source(op);
-    if (code == ATL_OK)
-        code = run_task(op, is_dry || !op->args->no_follow, &plan);
-    if (code != ATL_OK || op->args->no_follow)
-        return code;
+    ATL_TRY(cli_params_read(op->args, op->arena, op->err));
+    if (cli_args_value(op->args, "token") == NULL)
+        ATL_TRY(upload_source(op));
+    ATL_TRY(run_task(op, is_dry || !op->args->no_follow, &plan));
+    if (op->args->no_follow)
+        return ATL_OK;
     const bool has_errors = cli_report_count(plan, "error") > 0;
     const bool ends = is_dry || has_errors || atl_json_number(plan, "changes") == 0;
+    enum atl_code code = ATL_OK;
     if (ends || cli_wants_table(op->args))
         code = print_report(op, plan, NULL);
     if (has_errors)
@@ -274,11 +267,9 @@ static enum atl_code download_export(const struct pve_op *op, struct atl_buf *by
     for (;;) {
         ATL_JSON_AT_EXIT json_object *part = NULL;
         const size_t before = bytes->length;
-        const enum atl_code code =
-            call(op, &atl_rpc_export_v1_Pve_Read,
-                 &(const struct atl_param){"offset", atl_arena_format(op->arena, "%zu", before)}, 1, &part);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(call(op, &atl_rpc_export_v1_Pve_Read,
+                     &(const struct atl_param){"offset", atl_arena_format(op->arena, "%zu", before)}, 1,
+                     &part));
         if (!atl_base64_decode(atl_json_text(part, "data"), bytes) || bytes->length == before)
             return atl_fail(op->err, ATL_E_CONFLICT, NULL, "another export has replaced this one");
         if ((int64_t)bytes->length >= atl_json_number(part, "size"))
@@ -291,15 +282,10 @@ static enum atl_code run_export(const struct pve_op *op)
     ATL_JSON_AT_EXIT json_object *upid = NULL;
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     const char *folder = cli_args_value(op->args, "folder");
-    enum atl_code code = check_folder(op, folder);
-    if (code == ATL_OK)
-        code = call(op, &atl_rpc_export_v1_Pve_Export, NULL, 0, &upid);
-    if (code == ATL_OK)
-        code = cli_task_follow(op->transport, upid != NULL ? json_object_get_string(upid) : "", op->err);
-    if (code == ATL_OK)
-        code = download_export(op, &bytes);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_folder(op, folder));
+    ATL_TRY(call(op, &atl_rpc_export_v1_Pve_Export, NULL, 0, &upid));
+    ATL_TRY(cli_task_follow(op->transport, upid != NULL ? json_object_get_string(upid) : "", op->err));
+    ATL_TRY(download_export(op, &bytes));
     if (mkdir(folder, 0700) != 0 && errno != EEXIST)
         return atl_fail(op->err, ATL_E_INVALID, "folder", "cannot create '%s': %s", folder, strerror(errno));
     const struct atl_process_options options = {
@@ -325,7 +311,9 @@ enum atl_code cli_pve_run(struct cli_args *args, const struct cli_transport *tra
         return run_export(&op);
     if (rpc == &atl_rpc_import_v1_Pve_GetStatus)
         return print_status(&op);
-    const enum atl_code code = args->count > 0 ? call(&op, rpc, args->params, args->count, &report)
-                                               : read_report(&op, NULL, &report);
-    return code == ATL_OK ? print_report(&op, report, NULL) : code;
+    if (args->count > 0)
+        ATL_TRY(call(&op, rpc, args->params, args->count, &report));
+    else
+        ATL_TRY(read_report(&op, NULL, &report));
+    return print_report(&op, report, NULL);
 }

@@ -237,11 +237,9 @@ static enum atl_code remote_call(void *self, const struct atl_rpc *rpc, const st
         return ATL_E_INVALID;
     if ((rpc->flags & ATL_R_UPLOAD) != 0) {
         struct cli_file file;
-        enum atl_code code = cli_file_open(params, count, &file, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(cli_file_open(params, count, &file, err));
         curl_mime *body = build_body(remote, rpc, params, count, &file);
-        code = upload_file(remote, body, &file, url.data, ret_json, errors, err);
+        enum atl_code code = upload_file(remote, body, &file, url.data, ret_json, errors, err);
         curl_mime_free(body);
         cli_file_close(&file);
         return code;
@@ -296,9 +294,7 @@ enum atl_code cli_remote_open(const struct cli_args *args, struct cli_transport 
                               struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *token = NULL;
-    enum atl_code code = cli_token_read(args, &token, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_token_read(args, &token, err));
     atl_assert(token != NULL);
     struct remote *remote = atl_new0(struct remote);
     remote->base = base_of(args->host);

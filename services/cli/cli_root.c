@@ -144,13 +144,10 @@ static enum atl_code run_local(struct cli_args *args, const struct cli_transport
 {
     const struct atl_rpc *rpc = args->command->rpc;
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    enum atl_code code = check_options(args, local, arena, err);
-    if (code == ATL_OK && cli_volume_handles(rpc))
+    ATL_TRY(check_options(args, local, arena, err));
+    if (cli_volume_handles(rpc))
         return cli_volume_run(args, local, arena, errors, err);
-    if (code == ATL_OK)
-        code = local->call(local->self, rpc, args->params, args->count, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(local->call(local->self, rpc, args->params, args->count, &json, errors, err));
     if ((rpc->flags & ATL_R_TASK) != 0)
         return follow_task(args, local, cli_upid_of(arena, json.data), err);
     if (rpc == &atl_rpc_local_v1_Lxc_Exec)
@@ -164,11 +161,9 @@ enum atl_code cli_root_run(struct cli_args *args, const struct cli_transport *tr
                            struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
 {
     struct cli_transport local = {0};
-    enum atl_code code = cli_root_open(args, transport, &local, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_root_open(args, transport, &local, err));
     atl_assert(local.call != NULL);
-    code = run_local(args, &local, arena, errors, err);
+    enum atl_code code = run_local(args, &local, arena, errors, err);
     local.close(local.self);
     return code;
 }

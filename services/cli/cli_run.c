@@ -59,11 +59,11 @@ enum atl_code cli_print_answer(const struct cli_args *args, const char *json, st
     const struct cli_table_options options = {.width = terminal_width(), .zone_offset = zone_offset};
     const bool is_prose = cli_wants_table(args) && args->command != NULL && strcmp(args->noun, "ceph") == 0 &&
                           cli_ceph_text(args->command->rpc, json, &text);
-    enum atl_code code =
-        is_prose ? ATL_OK : cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err);
-    if (code == ATL_OK && text.data != NULL && fputs(text.data, stdout) == EOF)
-        code = atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
-    return code;
+    if (!is_prose)
+        ATL_TRY(cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err));
+    if (text.data != NULL && fputs(text.data, stdout) == EOF)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
+    return ATL_OK;
 }
 
 /* Prints the confirmation and the pending changes. The command has succeeded, so errors are ignored. */
@@ -180,12 +180,10 @@ static enum atl_code list_children(struct cli_args *args, const struct cli_trans
     ATL_BUF_AT_EXIT struct atl_buf rows = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     const char *path = args->link.path != NULL ? args->link.path : "";
-    enum atl_code code = ATL_OK;
     if (args->command != NULL && cli_children_need_rows(commands, path))
-        code = call_command(args, transport, arena, &rows, errors, err);
-    if (code == ATL_OK)
-        code = cli_children_list(commands, path, rows.data, &json, err);
-    return code == ATL_OK ? cli_print_answer(args, json.data, err) : code;
+        ATL_TRY(call_command(args, transport, arena, &rows, errors, err));
+    ATL_TRY(cli_children_list(commands, path, rows.data, &json, err));
+    return cli_print_answer(args, json.data, err);
 }
 
 static int run_machine_import(struct cli_args *args, const struct cli_transport *transport,

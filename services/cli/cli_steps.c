@@ -74,10 +74,8 @@ static enum atl_code read_log(const struct cli_transport *transport, const char 
     const struct atl_param params[] = {{"node", node}, {"upid", upid}, {"start", start}, {"limit", "1000"}};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
-    enum atl_code code = transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetLog, params,
-                                         ATL_COUNT(params), &json, &errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetLog, params, ATL_COUNT(params), &json,
+                            &errors, err));
     json_object *lines = json_tokener_parse(json.data);
     print_log(lines, log);
     (void)json_object_put(lines);
@@ -103,12 +101,10 @@ static enum atl_code wait_for_task(const struct cli_transport *transport, const 
     for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         struct atl_errors errors = {0};
-        enum atl_code code = transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetStatus, params,
-                                             ATL_COUNT(params), &json, &errors, err);
-        if (code == ATL_OK && log.fn != NULL) /* after the status, so that no line is missed */
-            code = read_log(transport, node, upid, &log, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetStatus, params, ATL_COUNT(params),
+                                &json, &errors, err));
+        if (log.fn != NULL) /* after the status, so that no line is missed */
+            ATL_TRY(read_log(transport, node, upid, &log, err));
         const char *status = cli_json_text(json.data, "status", &arena);
         const char *result = cli_json_text(json.data, "exitstatus", &arena);
         if (status != NULL && strcmp(status, "stopped") == 0) {

@@ -22,10 +22,9 @@ static enum atl_code fetch_file(const struct cli_args *args, const ProtobufCMess
                                 struct atl_error *err)
 {
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = cli_local_send(args, args->command->rpc, input, arena, &output, err);
-    if (code == ATL_OK)
-        *ret_file = ((const Atoll__Store__V1__GetReply *)output)->file;
-    return code;
+    ATL_TRY(cli_local_send(args, args->command->rpc, input, arena, &output, err));
+    *ret_file = ((const Atoll__Store__V1__GetReply *)output)->file;
+    return ATL_OK;
 }
 
 /* Returns NULL and sets err if the file is not text. */
@@ -43,9 +42,7 @@ static enum atl_code show_file(const struct cli_args *args, const ProtobufCMessa
                                struct atl_arena *arena, struct atl_error *err)
 {
     const Atoll__Store__V1__File *file = NULL;
-    enum atl_code code = fetch_file(args, input, arena, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fetch_file(args, input, arena, &file, err));
     const char *text = text_of(file, arena, err);
     if (text == NULL)
         return ATL_E_INVALID;
@@ -60,9 +57,7 @@ static enum atl_code store_file(const struct cli_args *args, Atoll__Store__V1__P
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const ProtobufCMessage *output = NULL;
     pb_store_put_request_set_content(&put, bytes->data, bytes->length);
-    enum atl_code code = cli_local_send(args, &atl_rpc_store_v1_Store_Put, &put.base, &arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_local_send(args, &atl_rpc_store_v1_Store_Put, &put.base, &arena, &output, err));
     if (args->output == CLI_OUTPUT_JSON || args->output == CLI_OUTPUT_JSON_PRETTY) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         atl_json_encode(&atl_msg_store_v1_TxnReply, output, &json, NULL);
@@ -213,9 +208,7 @@ static enum atl_code edit_file(const struct cli_args *args, const Atoll__Store__
                                struct atl_arena *arena, struct atl_error *err)
 {
     const Atoll__Store__V1__File *file = NULL;
-    enum atl_code code = fetch_file(args, &params->base, arena, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fetch_file(args, &params->base, arena, &file, err));
     Atoll__Store__V1__Compare unchanged = pb_store_compare();
     unchanged.path = params->path;
     unchanged.revision = file->revision;

@@ -140,9 +140,7 @@ static enum atl_code connect_other_node(const Atoll__Bus__V1__StreamOffer *messa
 {
     struct atl_stream_offer offer;
     int pair[2];
-    enum atl_code code = atl_stream_offer_unpack(message, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_stream_offer_unpack(message, &offer, err));
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a socket pair: %s", strerror(errno));
     set_timeouts(pair[0]);
@@ -170,15 +168,12 @@ enum atl_code cli_file_send(const struct cli_file *file, const Atoll__Storage__V
     struct atl_stream_relay *relay = NULL;
     struct atl_error relay_error = {0};
     int fd = -1;
-    enum atl_code code = ATL_OK;
     if (offer->stream != NULL)
-        code = connect_other_node(offer->stream, &relay, &fd, err);
+        ATL_TRY(connect_other_node(offer->stream, &relay, &fd, err));
     else if (offer->socket == NULL || (fd = connect_agent(offer->socket)) < 0)
-        code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot reach the storage-agent's upload socket: %s",
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot reach the storage-agent's upload socket: %s",
                         strerror(errno));
-    if (code != ATL_OK)
-        return code;
-    code = send_upload(fd, file, offer, err);
+    enum atl_code code = send_upload(fd, file, offer, err);
     if (code != ATL_OK && relay != NULL && atl_stream_relay_ended(relay, &relay_error) &&
         relay_error.code != ATL_OK)
         code = atl_fail(err, relay_error.code, NULL, "%s", relay_error.text);

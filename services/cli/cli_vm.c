@@ -15,20 +15,20 @@ enum atl_code cli_vm_wait(struct cli_args *args, const struct cli_transport *tra
     const uint32_t timeout_s = args->link.timeout_s;
     struct atl_wait wait =
         atl_wait_begin(timeout_s > 0 ? timeout_s * ATL_SECOND : ATL_NO_TIMEOUT, PAUSE_MS * ATL_MS);
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    while (code == ATL_OK) {
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    while (true) {
         ATL_ARENA_AT_EXIT struct atl_arena round = {0};
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
-        code = transport->call(transport->self, args->command->rpc, args->params, args->count, &json, errors,
-                               err);
-        const char *status = code == ATL_OK ? cli_json_text(json.data, "status", &round) : NULL;
-        if (code != ATL_OK || (status != NULL && strcmp(status, "stopped") == 0))
-            return code;
+        ATL_TRY(transport->call(transport->self, args->command->rpc, args->params, args->count, &json, errors,
+                                err));
+        const char *status = cli_json_text(json.data, "status", &round);
+        if (status != NULL && strcmp(status, "stopped") == 0)
+            return ATL_OK;
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, "timeout", "VM %s is still running - got timeout",
                             cli_args_value(args, "vmid"));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Returns the next command, or NULL at the end. "quit" leaves the prompt, and never reaches QEMU. */
@@ -56,14 +56,12 @@ enum atl_code cli_vm_monitor(struct cli_args *args, const struct cli_transport *
     const bool prompts = isatty(STDIN_FILENO);
     ATL_FREE_AT_EXIT char *line = NULL;
     size_t size = 0;
-    enum atl_code code = cli_node_add(args, transport, arena, err);
-    if (code == ATL_OK)
-        code = cli_args_add(args, "command", "", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(cli_args_add(args, "command", "", err));
     if (prompts)
         (void)printf("Monitor of VM %s. Type 'help' for its commands, and 'quit' to leave.\n",
                      cli_args_value(args, "vmid"));
+    enum atl_code code = ATL_OK;
     while ((args->params[args->count - 1].value = read_command(prompts, &line, &size)) != NULL) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         errors->count = 0;

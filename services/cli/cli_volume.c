@@ -49,10 +49,7 @@ static enum atl_code run_task(const struct cli_args *args, const struct cli_tran
                               struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const enum atl_code code =
-        local->call(local->self, args->command->rpc, args->params, args->count, &json, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(local->call(local->self, args->command->rpc, args->params, args->count, &json, errors, err));
     const char *upid = cli_upid_of(arena, json.data);
     const char *path = atl_handover_path(args->run_dir, "storage-agent", upid, arena);
     ATL_CLOSE_AT_EXIT int connection = atl_handover_send(path, fd);

@@ -175,9 +175,7 @@ static enum atl_code open_modules(struct compute_agent *compute, struct atl_erro
 {
     for (size_t i = 0; i < ATL_COUNT(all_modules); i++) {
         void *self = NULL;
-        enum atl_code code = all_modules[i]->open(compute, &self, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(all_modules[i]->open(compute, &self, err));
         compute->modules[compute->module_count] = all_modules[i];
         compute->module_states[compute->module_count] = self;
         compute->module_count++;
@@ -197,14 +195,10 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
     compute->program = program;
     compute->loop = program->loop;
     compute->bus = program->bus;
-    enum atl_code code = open_tree(compute, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_tree(compute, err));
     compute->reader = atl_task_reader_new(program->state_dir);
     compute->push = compute_push_open(compute);
-    code = open_modules(compute, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_modules(compute, err));
     /* Opened last, because it notifies the modules of tasks that ended while the agent was down. */
     const struct atl_tasks_options tasks = {.loop = compute->loop,
                                             .service = "compute-agent",
@@ -223,9 +217,7 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .has_standby = compute_driver_find(compute->options.driver) ==
                                                            &compute_libvirt_driver,
                                             .user = compute};
-    code = atl_tasks_open(&tasks, &compute->tasks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_tasks_open(&tasks, &compute->tasks, err));
     compute_task_rpc_serve(compute);
     compute->boot = compute_boot_open(compute);
     return ATL_OK;
@@ -309,11 +301,10 @@ enum atl_code compute_task_begin_internal(struct compute_agent *compute, const c
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
     const struct atl_task_start start = {
         .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
-    const enum atl_code code =
-        atl_task_start(compute->tasks, &start, ret_upid != NULL ? ret_upid : upid, err);
-    if (code == ATL_OK) /* a sweep starts a task for each guest in one callback */
-        atl_loop_note_progress(compute->loop);
-    return code;
+    ATL_TRY(atl_task_start(compute->tasks, &start, ret_upid != NULL ? ret_upid : upid, err));
+    /* a sweep starts a task for each guest in one callback */
+    atl_loop_note_progress(compute->loop);
+    return ATL_OK;
 }
 
 const char *compute_datacenter_text(const struct compute_agent *compute)

@@ -55,27 +55,22 @@ static enum atl_code open_store(struct config_service *config, struct config_bac
 {
     struct config_backend_chosen chosen;
     (void)mkdir(config->program->state_dir, 0700); /* if this fails, the backend reports it */
-    enum atl_code code = config_cluster_begin(start, config->loop, &backend, err);
-    if (code == ATL_OK)
-        code = config_backend_choose(&backend, config->loop, &chosen, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_begin(start, config->loop, &backend, err));
+    ATL_TRY(config_backend_choose(&backend, config->loop, &chosen, err));
     const struct config_store_options store = {.loop = config->loop,
                                                .driver = chosen.driver,
                                                .backend = {.state_dir = config->program->state_dir},
                                                .shared = chosen.shared,
                                                .shared_options = chosen.options};
-    code = config_store_open(&store, &config->store, err);
-    return code == ATL_OK ? config_cluster_finish(config, start, err) : code;
+    ATL_TRY(config_store_open(&store, &config->store, err));
+    return config_cluster_finish(config, start, err);
 }
 
 static enum atl_code open_cluster(struct config_service *config, const char *tasks_dir,
                                   struct config_cluster_start *start, struct atl_error *err)
 {
     const struct config_cluster_options options = {.start = start, .tasks_dir = tasks_dir};
-    enum atl_code code = config_cluster_open(config, &options, &config->cluster, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_open(config, &options, &config->cluster, err));
     config_serve_cluster_config(config);
     config_serve_mount(config);
     return ATL_OK;
@@ -84,17 +79,13 @@ static enum atl_code open_cluster(struct config_service *config, const char *tas
 static enum atl_code open_modules(struct config_service *config, const struct config_service_options *options,
                                   struct config_cluster_start *start, struct atl_error *err)
 {
-    enum atl_code code = open_store(config, options->backend, start, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_store(config, options->backend, start, err));
     config->authorizer = atl_authorizer_new(config->bus, NULL);
     atl_authorizer_on_frozen(config->authorizer, is_frozen, config);
     config_store_on_commit(config->store, update_authorizer, advance_authorizer, config);
     char *helper ATL_FREE_AT_EXIT = options->pam_helper != NULL ? atl_strdup(options->pam_helper)
                                                                 : atl_process_sibling_dup("atoll-pam-helper");
-    code = config_identity_open(config, helper, &config->identity, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_identity_open(config, helper, &config->identity, err));
     load_authorizer(config);
     config->watchers = config_watchers_new(config);
     config->locks = config_locks_new(config);

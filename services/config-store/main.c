@@ -55,10 +55,9 @@ static enum atl_code start(struct atl_program *program, void **ret_self, struct 
 {
     struct config_service *config = config_service_new(program);
     *ret_self = config;
-    enum atl_code code = parse_certificate_life(&options.certificate_life_s, err);
-    if (code == ATL_OK)
-        code = parse_history_step(&options.history_step_s, err);
-    return code == ATL_OK ? config_service_start(config, &options, err) : code;
+    ATL_TRY(parse_certificate_life(&options.certificate_life_s, err));
+    ATL_TRY(parse_history_step(&options.history_step_s, err));
+    return config_service_start(config, &options, err);
 }
 
 static void stop(void *self)

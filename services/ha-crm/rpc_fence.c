@@ -36,9 +36,7 @@ static enum atl_code find_device(const struct crm *crm, const char *node, struct
                                  struct crm_config *ret_config, Atoll__Ha__V1__Fencing **ret_device,
                                  struct atl_error *err)
 {
-    enum atl_code code = crm_read(crm, CRM_FENCE, arena, ret_config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_read(crm, CRM_FENCE, arena, ret_config, err));
     *ret_device = (Atoll__Ha__V1__Fencing *)crm_config_find(ret_config, node);
     if (*ret_device == NULL)
         return atl_fail(err, ATL_E_ABSENT, "node", "node '%s' has no fence device", node);
@@ -113,26 +111,20 @@ static enum atl_code set_device(struct atl_request *request, const ProtobufCMess
     struct crm *crm = user;
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
-    enum atl_code code = check_device(crm, params, errors, err);
-    if (code == ATL_OK)
-        code = crm_read(crm, CRM_FENCE, arena, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_device(crm, params, errors, err));
+    ATL_TRY(crm_read(crm, CRM_FENCE, arena, &config, err));
     const Atoll__Ha__V1__Fencing *device = (const void *)crm_config_find(&config, params->node);
     bool exists = device != NULL;
     if (!exists && params->agent == NULL) {
         atl_errors_add(errors, "agent", "missing: node '%s' has no fence device yet", params->node);
         return atl_fail(err, ATL_E_INVALID, NULL, "%s", errors->items[0].text);
     }
-    code = check_password_kept(crm, params, device, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_password_kept(crm, params, device, arena, err));
     if (exists)
-        code = crm_config_set(&config, params->node, &atl_msg_ha_v1_SetFencingRequest, input, errors, err);
+        ATL_TRY(crm_config_set(&config, params->node, &atl_msg_ha_v1_SetFencingRequest, input, errors, err));
     else
-        code = crm_config_add(&config, "device", params->node, &atl_msg_ha_v1_SetFencingRequest, input, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(
+            crm_config_add(&config, "device", params->node, &atl_msg_ha_v1_SetFencingRequest, input, err));
     crm_write_config(crm, txn, &config);
     write_password(crm, txn, params, arena);
     return ATL_OK;
@@ -153,11 +145,8 @@ static enum atl_code remove_device(struct atl_request *request, const ProtobufCM
     const char *path = atl_arena_format(arena, ATL_HA_PRIVATE "%s.pw", params->node);
     struct crm_config config;
     (void)errors;
-    enum atl_code code = crm_read(crm, CRM_FENCE, arena, &config, err);
-    if (code == ATL_OK)
-        code = crm_config_remove(&config, params->node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_read(crm, CRM_FENCE, arena, &config, err));
+    ATL_TRY(crm_config_remove(&config, params->node, err));
     crm_write_config(crm, txn, &config);
     if (atl_tree_cache_get(crm->tree_cache, path) != NULL)
         atl_txn_delete(txn, path);
@@ -199,9 +188,7 @@ static enum atl_code test_device(struct crm *crm, struct atl_request *request, c
     Atoll__Ha__V1__Fencing *device = NULL;
     struct fence_test *fence_test = atl_arena_new(arena, struct fence_test);
     *fence_test = (struct fence_test){.crm = crm, .request = request, .node = node};
-    enum atl_code code = find_device(crm, node, arena, &config, &device, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_device(crm, node, arena, &config, &device, err));
     while (fence_test->slot < ATL_COUNT(crm->fence_tests) && crm->fence_tests[fence_test->slot] != NULL)
         fence_test->slot++;
     if (fence_test->slot == ATL_COUNT(crm->fence_tests))

@@ -69,11 +69,8 @@ static enum atl_code find_resource(struct crm *crm, struct atl_request *request,
 {
     struct atl_arena *arena = atl_request_arena(request);
     const char *sid = NULL;
-    enum atl_code code = crm_sid(crm, given, arena, &sid, err);
-    if (code == ATL_OK)
-        code = crm_read(crm, CRM_RESOURCES, arena, ret_config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_sid(crm, given, arena, &sid, err));
+    ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, ret_config, err));
     *ret_resource = crm_resource(ret_config, sid);
     if (*ret_resource == NULL)
         return atl_fail(err, ATL_E_ABSENT, "sid", "no such resource '%s'", sid);
@@ -117,10 +114,10 @@ static enum atl_code need_group(const struct crm *crm, const char *group, struct
     struct crm_config groups;
     if (group == NULL)
         return ATL_OK;
-    enum atl_code code = crm_read(crm, CRM_GROUPS, arena, &groups, err);
-    if (code == ATL_OK && crm_config_find(&groups, group) == NULL)
+    ATL_TRY(crm_read(crm, CRM_GROUPS, arena, &groups, err));
+    if (crm_config_find(&groups, group) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "group", "no such group '%s'", group);
-    return code;
+    return ATL_OK;
 }
 
 /* A node without a watchdog cannot fence itself, so it starts no resources. */
@@ -166,29 +163,22 @@ static enum atl_code add_resource(struct atl_request *request, const ProtobufCMe
     const char *node = NULL;
     struct crm_config config;
     (void)errors;
-    enum atl_code code = crm_sid(crm, params->sid, arena, &sid, err);
-    if (code == ATL_OK)
-        code = need_group(crm, params->group, arena, err);
-    if (code == ATL_OK)
-        code = crm_read(crm, CRM_RESOURCES, arena, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_sid(crm, params->sid, arena, &sid, err));
+    ATL_TRY(need_group(crm, params->group, arena, err));
+    ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &config, err));
     const char *type = atl_arena_strndup(arena, sid, 2);
     if (params->type != NULL && strcmp(params->type, type) != 0)
         return atl_fail(err, ATL_E_INVALID, "type", "resource '%s' is not of type '%s'", sid, params->type);
     if (crm_guest(crm, (uint32_t)strtoul(sid + 3, NULL, 10), arena, &node) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "sid", "there is no guest %s", sid + 3);
     if (crm->members.count > 1) {
-        code = need_watchdog(crm, node, arena, err);
-        if (code == ATL_OK && !params->local_disks)
-            code = need_shared_disks(crm, sid, node, arena, err);
+        ATL_TRY(need_watchdog(crm, node, arena, err));
+        if (!params->local_disks)
+            ATL_TRY(need_shared_disks(crm, sid, node, arena, err));
     }
-    if (code != ATL_OK)
-        return code;
-    code = crm_config_add(&config, type, sid + 3, &atl_msg_ha_v1_AddResourceRequest, input, err);
-    if (code == ATL_OK)
-        crm_write_config(crm, txn, &config);
-    return code;
+    ATL_TRY(crm_config_add(&config, type, sid + 3, &atl_msg_ha_v1_AddResourceRequest, input, err));
+    crm_write_config(crm, txn, &config);
+    return ATL_OK;
 }
 
 void crm_rpc_resource_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -220,13 +210,9 @@ static enum atl_code set_resource(struct atl_request *request, const ProtobufCMe
     struct crm *crm = user;
     struct crm_config config;
     Atoll__Ha__V1__Resource *one = NULL;
-    enum atl_code code = find_resource(crm, request, params->sid, &config, &one, err);
-    if (code == ATL_OK)
-        code = need_group(crm, params->group, atl_request_arena(request), err);
-    if (code == ATL_OK)
-        code = crm_config_set(&config, one->sid, &atl_msg_ha_v1_SetResourceRequest, input, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
+    ATL_TRY(need_group(crm, params->group, atl_request_arena(request), err));
+    ATL_TRY(crm_config_set(&config, one->sid, &atl_msg_ha_v1_SetResourceRequest, input, errors, err));
     crm_write_config(crm, txn, &config);
     return start_again(crm, request, one->sid, params->state, txn, err);
 }
@@ -246,13 +232,9 @@ static enum atl_code remove_resource(struct atl_request *request, const Protobuf
     struct crm_config rules;
     Atoll__Ha__V1__Resource *one = NULL;
     (void)errors;
-    enum atl_code code = find_resource(crm, request, params->sid, &config, &one, err);
-    if (code == ATL_OK)
-        code = crm_read(crm, CRM_RULES, atl_request_arena(request), &rules, err);
-    if (code == ATL_OK)
-        code = crm_config_remove(&config, one->sid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
+    ATL_TRY(crm_read(crm, CRM_RULES, atl_request_arena(request), &rules, err));
+    ATL_TRY(crm_config_remove(&config, one->sid, err));
     crm_write_config(crm, txn, &config);
     if ((!params->has_purge || params->purge) && crm_rules_forget(&rules, one->sid))
         crm_write_config(crm, txn, &rules);
@@ -301,13 +283,9 @@ static enum atl_code request_move(struct atl_request *request, const ProtobufCMe
     struct crm_config config;
     Atoll__Ha__V1__Resource *one = NULL;
     (void)errors;
-    enum atl_code code = find_resource(crm, request, params->sid, &config, &one, err);
-    if (code == ATL_OK)
-        code = crm_need_node(crm, params->node, err);
-    if (code == ATL_OK)
-        code = need_online(crm, params->node, atl_request_arena(request), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
+    ATL_TRY(crm_need_node(crm, params->node, err));
+    ATL_TRY(need_online(crm, params->node, atl_request_arena(request), err));
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
     bool migrate = strcmp(atl_request_rpc(request)->name, "atoll.ha.v1.Ha.Migrate") == 0;
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), migrate ? "migrate" : "relocate");
@@ -404,11 +382,9 @@ static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena,
     set.state = atl_arena_strdup(arena, "stopped");
     if (!runs)
         return ATL_OK;
-    enum atl_code code =
-        crm_config_set(config, one->sid, &atl_msg_ha_v1_SetResourceRequest, &set.base, errors, err);
-    if (code == ATL_OK)
-        crm_write_config(crm, txn, config);
-    return code;
+    ATL_TRY(crm_config_set(config, one->sid, &atl_msg_ha_v1_SetResourceRequest, &set.base, errors, err));
+    crm_write_config(crm, txn, config);
+    return ATL_OK;
 }
 
 static enum atl_code request_stop(struct atl_request *request, const ProtobufCMessage *input,
@@ -419,11 +395,8 @@ static enum atl_code request_stop(struct atl_request *request, const ProtobufCMe
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
     Atoll__Ha__V1__Resource *one = NULL;
-    enum atl_code code = find_resource(user, request, params->sid, &config, &one, err);
-    if (code == ATL_OK)
-        code = set_state_stopped(user, arena, &config, one, txn, errors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_resource(user, request, params->sid, &config, &one, err));
+    ATL_TRY(set_state_stopped(user, arena, &config, one, txn, errors, err));
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(arena, "stop");
     ha_request.sid = one->sid;

@@ -18,9 +18,7 @@ static enum atl_code read_checked_rules(const struct crm *crm, const struct crm_
 {
     struct crm_config resources;
     size_t resource_count = 0;
-    enum atl_code code = crm_read(crm, CRM_RESOURCES, arena, &resources, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &resources, err));
     *ret_rules = crm_rules(config, ret_count);
     const char **nodes = atl_arena_array(arena, const char *, crm->members.count + 1);
     for (size_t i = 0; i < crm->members.count; i++)
@@ -162,13 +160,11 @@ static enum atl_code add_rule(struct atl_request *request, const ProtobufCMessag
     Atoll__Ha__V1__AddRuleRequest params = *(const Atoll__Ha__V1__AddRuleRequest *)(const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
-    enum atl_code code = expand_sids(user, &params.resources, arena, err);
-    if (code == ATL_OK)
-        code = crm_read(user, CRM_RULES, arena, &config, err);
-    if (code == ATL_OK)
-        code = crm_config_add(&config, params.type, params.rule, &atl_msg_ha_v1_AddRuleRequest, &params.base,
-                              err);
-    return code == ATL_OK ? write_rule(user, arena, &config, params.rule, txn, errors, err) : code;
+    ATL_TRY(expand_sids(user, &params.resources, arena, err));
+    ATL_TRY(crm_read(user, CRM_RULES, arena, &config, err));
+    ATL_TRY(
+        crm_config_add(&config, params.type, params.rule, &atl_msg_ha_v1_AddRuleRequest, &params.base, err));
+    return write_rule(user, arena, &config, params.rule, txn, errors, err);
 }
 
 void crm_rpc_rule_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -182,17 +178,14 @@ static enum atl_code set_rule(struct atl_request *request, const ProtobufCMessag
     Atoll__Ha__V1__SetRuleRequest params = *(const Atoll__Ha__V1__SetRuleRequest *)(const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
-    enum atl_code code = expand_sids(user, &params.resources, arena, err);
-    if (code == ATL_OK)
-        code = crm_read(user, CRM_RULES, arena, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(expand_sids(user, &params.resources, arena, err));
+    ATL_TRY(crm_read(user, CRM_RULES, arena, &config, err));
     const Atoll__Ha__V1__Rule *rule = (const void *)crm_config_find(&config, params.rule);
     if (rule != NULL && strcmp(rule->type, params.type) != 0)
         return atl_fail(err, ATL_E_INVALID, "type",
                         "rule '%s' is of type '%s', and the type cannot be changed", params.rule, rule->type);
-    code = crm_config_set(&config, params.rule, &atl_msg_ha_v1_SetRuleRequest, &params.base, errors, err);
-    return code == ATL_OK ? write_rule(user, arena, &config, params.rule, txn, errors, err) : code;
+    ATL_TRY(crm_config_set(&config, params.rule, &atl_msg_ha_v1_SetRuleRequest, &params.base, errors, err));
+    return write_rule(user, arena, &config, params.rule, txn, errors, err);
 }
 
 void crm_rpc_rule_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -207,12 +200,10 @@ static enum atl_code remove_rule(struct atl_request *request, const ProtobufCMes
     const Atoll__Ha__V1__RuleRequest *params = (const void *)input;
     struct crm_config config;
     (void)errors;
-    enum atl_code code = crm_read(user, CRM_RULES, atl_request_arena(request), &config, err);
-    if (code == ATL_OK)
-        code = crm_config_remove(&config, params->rule, err);
-    if (code == ATL_OK)
-        crm_write_config(user, txn, &config);
-    return code;
+    ATL_TRY(crm_read(user, CRM_RULES, atl_request_arena(request), &config, err));
+    ATL_TRY(crm_config_remove(&config, params->rule, err));
+    crm_write_config(user, txn, &config);
+    return ATL_OK;
 }
 
 void crm_rpc_rule_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -265,12 +256,10 @@ static enum atl_code add_group(struct atl_request *request, const ProtobufCMessa
     const Atoll__Ha__V1__AddGroupRequest *params = (const void *)input;
     struct crm_config config;
     (void)errors;
-    enum atl_code code = crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err);
-    if (code == ATL_OK)
-        code = crm_config_add(&config, "group", params->group, &atl_msg_ha_v1_AddGroupRequest, input, err);
-    if (code == ATL_OK)
-        crm_write_config(user, txn, &config);
-    return code;
+    ATL_TRY(crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err));
+    ATL_TRY(crm_config_add(&config, "group", params->group, &atl_msg_ha_v1_AddGroupRequest, input, err));
+    crm_write_config(user, txn, &config);
+    return ATL_OK;
 }
 
 void crm_rpc_group_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -284,12 +273,10 @@ static enum atl_code set_group(struct atl_request *request, const ProtobufCMessa
 {
     const Atoll__Ha__V1__SetGroupRequest *params = (const void *)input;
     struct crm_config config;
-    enum atl_code code = crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err);
-    if (code == ATL_OK)
-        code = crm_config_set(&config, params->group, &atl_msg_ha_v1_SetGroupRequest, input, errors, err);
-    if (code == ATL_OK)
-        crm_write_config(user, txn, &config);
-    return code;
+    ATL_TRY(crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err));
+    ATL_TRY(crm_config_set(&config, params->group, &atl_msg_ha_v1_SetGroupRequest, input, errors, err));
+    crm_write_config(user, txn, &config);
+    return ATL_OK;
 }
 
 void crm_rpc_group_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -307,13 +294,9 @@ static enum atl_code remove_group(struct atl_request *request, const ProtobufCMe
     struct crm_config resources;
     size_t count = 0;
     (void)errors;
-    enum atl_code code = crm_read(user, CRM_GROUPS, arena, &config, err);
-    if (code == ATL_OK)
-        code = crm_read(user, CRM_RESOURCES, arena, &resources, err);
-    if (code == ATL_OK)
-        code = crm_config_remove(&config, params->group, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(crm_read(user, CRM_GROUPS, arena, &config, err));
+    ATL_TRY(crm_read(user, CRM_RESOURCES, arena, &resources, err));
+    ATL_TRY(crm_config_remove(&config, params->group, err));
     Atoll__Ha__V1__Resource **all = crm_resources(&resources, &count);
     for (size_t i = 0; i < count; i++)
         if (all[i]->group != NULL && strcmp(all[i]->group, params->group) == 0)

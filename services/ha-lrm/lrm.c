@@ -261,9 +261,7 @@ enum atl_code lrm_start(struct atl_program *program, const char *watchdog_path, 
     (void)atl_copy(lrm->order, sizeof lrm->order, "run");
     if (!atl_random_bytes(&lrm->incarnation, sizeof lrm->incarnation))
         return atl_fail(err, ATL_E_IO, NULL, "cannot get random bytes from the kernel");
-    enum atl_code code = read_boot(lrm, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_boot(lrm, err));
     ATL_FREE_AT_EXIT char *own = atl_format("nodes/%s/", lrm->node);
     ATL_FREE_AT_EXIT char *socket = atl_format("%s/watchdog/mux.sock", program->run_dir);
     lrm->tree_cache = atl_tree_cache_open(

@@ -187,9 +187,7 @@ enum atl_code sdn_dhcp_start(struct sdn_dhcp *dhcp, const char *bridge, const ch
         return ATL_OK;
     char name[64];
     (void)snprintf(name, sizeof name, "dnsmasq-%s.conf", bridge);
-    enum atl_code code = sdn_write_file(dhcp->run, name, text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_write_file(dhcp->run, name, text, err));
     free(server->text);
     server->text = atl_strdup(text);
     server->failed_at = 0;
@@ -203,7 +201,8 @@ enum atl_code sdn_dhcp_start(struct sdn_dhcp *dhcp, const char *bridge, const ch
                                 NULL};
     struct atl_process_options options = {
         .argv = argv, .capture = 4096, .timeout = START_TIME_S * ATL_SECOND};
-    code = atl_process_start(dhcp->loop, &options, on_start_done, server, &server->process, err);
+    enum atl_code code =
+        atl_process_start(dhcp->loop, &options, on_start_done, server, &server->process, err);
     if (code != ATL_OK)
         server->failed_at = now;
     free(argument);

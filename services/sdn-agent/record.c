@@ -135,8 +135,8 @@ enum atl_code sdn_record_nat(struct sdn_record *record, const char *text, const 
     free(record->nat_listing);
     record->nat_text = text != NULL ? atl_strdup(text) : NULL;
     record->nat_listing = listing != NULL ? atl_strdup(listing) : NULL;
-    enum atl_code code = sdn_write_file(record->folder, "nat.text", text, err);
-    return code != ATL_OK ? code : sdn_write_file(record->folder, "nat.listing", listing, err);
+    ATL_TRY(sdn_write_file(record->folder, "nat.text", text, err));
+    return sdn_write_file(record->folder, "nat.listing", listing, err);
 }
 
 const char *const *sdn_record_own_bridges(const struct sdn_record *record, const struct sdn_links *links,

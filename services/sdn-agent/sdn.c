@@ -72,11 +72,9 @@ static void read_ports(const struct sdn *sdn, struct atl_arena *arena, struct sd
 static enum atl_code read_state(struct sdn *sdn, bool wants_nat, struct atl_arena *arena,
                                 struct sdn_state *state, struct atl_error *err)
 {
-    enum atl_code code = sdn->driver->observe(sdn->host, arena, state, err);
-    if (code == ATL_OK && wants_nat)
-        code = sdn->driver->get_forwarding(sdn->host, &state->forwarding, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn->driver->observe(sdn->host, arena, state, err));
+    if (wants_nat)
+        ATL_TRY(sdn->driver->get_forwarding(sdn->host, &state->forwarding, err));
     state->own_bridges = sdn_record_own_bridges(&sdn->record, &state->links, arena);
     state->dhcp = sdn_dhcp_states(sdn->dhcp, arena, &state->dhcp_count);
     if (!wants_nat && sdn->record.nat_text == NULL)
@@ -119,13 +117,12 @@ static enum atl_code load_nat(struct sdn *sdn, const char *text, struct atl_erro
 
 enum atl_code sdn_enable_forwarding(struct sdn *sdn, struct atl_error *err)
 {
-    enum atl_code code = sdn_record_forwarding(&sdn->record, true, err);
-    return code != ATL_OK ? code : sdn->driver->set_forwarding(sdn->host, true, err);
+    ATL_TRY(sdn_record_forwarding(&sdn->record, true, err));
+    return sdn->driver->set_forwarding(sdn->host, true, err);
 }
 
 static enum atl_code run_step(struct sdn *sdn, const struct sdn_step *step, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     switch (step->kind) {
     case SDN_CREATE_BRIDGE:
         return create_bridge(sdn, step, err);
@@ -145,8 +142,8 @@ static enum atl_code run_step(struct sdn *sdn, const struct sdn_step *step, stru
     case SDN_START_DHCP:
         return sdn_dhcp_start(sdn->dhcp, step->name, step->text, err);
     case SDN_REMOVE_BRIDGE:
-        code = sdn->driver->remove_link(sdn->host, step->name, err);
-        return code != ATL_OK ? code : sdn_record_forget(&sdn->record, step->name, err);
+        ATL_TRY(sdn->driver->remove_link(sdn->host, step->name, err));
+        return sdn_record_forget(&sdn->record, step->name, err);
     case SDN_STEP_KINDS:
         break;
     }
@@ -284,11 +281,8 @@ static enum atl_code open_host(struct sdn *sdn, const char *run_dir, const char 
     if (mkdir(sdn->state_folder, 0755) < 0 && errno != EEXIST)
         return atl_fail(err, ATL_E_IO, "state-dir", "cannot create '%s': %s", sdn->state_folder,
                         strerror(errno));
-    enum atl_code code = sdn_record_open(run_dir, &sdn->record, err);
-    if (code == ATL_OK)
-        code = sdn_linux_open(&sdn->host, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_record_open(run_dir, &sdn->record, err));
+    ATL_TRY(sdn_linux_open(&sdn->host, err));
     sdn->paths = (struct sdn_dhcp_paths){.run = sdn->record.folder, .state = sdn->state_folder};
     sdn->dhcp = sdn_dhcp_open(sdn->loop, &sdn->paths);
     return ATL_OK;
@@ -304,9 +298,7 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
     sdn->node = program->node;
     sdn->loop = program->loop;
     sdn->bus = program->bus;
-    enum atl_code code = open_host(sdn, program->run_dir, program->state_dir, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_host(sdn, program->run_dir, program->state_dir, err));
     sdn->tree_cache = atl_tree_cache_open(sdn->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "nodes/",
                                                                           "sdn/", "priv/sdn/", ".state/sdn/",
                                                                           SDN_FIREWALL_PREFIXES, NULL});
@@ -322,9 +314,7 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
                                             .node = sdn->node,
                                             .run_dir = program->run_dir,
                                             .state_dir = program->state_dir};
-    code = atl_tasks_open(&tasks, &sdn->tasks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_tasks_open(&tasks, &sdn->tasks, err));
     sdn->zones = sdn_zones_open(sdn);
     sdn_serve(sdn);
     sdn->addresses = sdn_addresses_open(sdn);

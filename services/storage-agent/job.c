@@ -33,10 +33,10 @@ enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_
     size_t size = file != NULL ? file->size : 0;
     /* Copy the text, because the tree cache may change while a thread reads it. */
     const char *text = size > 0 ? atl_arena_copy(arena, file->bytes, size) : NULL;
-    const enum atl_code code = storage_config_read(text, size, arena, ret_config, err);
-    for (size_t i = 0; code == ATL_OK && i < ret_config->count; i++)
+    ATL_TRY(storage_config_read(text, size, arena, ret_config, err));
+    for (size_t i = 0; i < ret_config->count; i++)
         read_credential(agent, &ret_config->storages[i], arena);
-    return code;
+    return ATL_OK;
 }
 
 struct storage_job *storage_job_new(struct storage_agent *agent, struct atl_request *request,

@@ -87,13 +87,9 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     struct storage_job *job = op->job;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct storage_change change = {.ret_text = &text, .errors = errors, .err = err};
-    enum atl_code code = storage_read_config(job->agent, &job->arena, &job->config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_read_config(job->agent, &job->arena, &job->config, err));
     storage_read_secrets(job->agent, &job->config, &job->arena);
-    code = op->apply(job, &change);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(op->apply(job, &change));
     const struct atl_file *file = atl_tree_cache_get(job->agent->tree_cache, FILE_PATH);
     if (file != NULL)
         atl_txn_compare(txn, FILE_PATH, file->revision);

@@ -222,11 +222,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->tidy_timer = atl_loop_timer(agent->loop, TIDY_PERIOD, TIDY_PERIOD, start_tidying, agent);
     agent->scrub_timer =
         atl_loop_timer(agent->loop, ATL_MINUTE, ATL_MINUTE, storage_disks_start_scrubs, agent);
-    enum atl_code code = atl_tasks_open(&tasks, &agent->tasks, err);
-    if (code == ATL_OK)
-        code = storage_uploads_new(agent, &agent->uploads, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_tasks_open(&tasks, &agent->tasks, err));
+    ATL_TRY(storage_uploads_new(agent, &agent->uploads, err));
     atl_tree_cache_on_batch(agent->tree_cache, on_cache_batch, agent);
     atl_tree_cache_on_change(agent->tree_cache, "storage.cfg", on_config_change, agent);
     storage_serve_snippets(agent);

@@ -106,9 +106,7 @@ static enum atl_code open_path(const char *path, uint32_t timeout_ms, int *ret_f
             err, ATL_E_INVALID, NULL,
             "a watchdog counts whole seconds: %u ms is too short, set a longer tick (docs/guides/ha.md)",
             timeout_ms);
-    enum atl_code code = check_path(path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_path(path, err));
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "%s: %s", path, strerror(errno));
@@ -140,10 +138,9 @@ static enum atl_code linux_disarm(int fd, struct atl_error *err)
     bool stops = ioctl(fd, WDIOC_GETSUPPORT, &info) == 0 && (info.options & WDIOF_MAGICCLOSE) != 0;
     if (!stops)
         return atl_fail(err, ATL_E_STATE, NULL, "this watchdog cannot be stopped once it runs");
-    enum atl_code code = write_byte(fd, 'V', err);
-    if (code == ATL_OK)
-        (void)close(fd);
-    return code;
+    ATL_TRY(write_byte(fd, 'V', err));
+    (void)close(fd);
+    return ATL_OK;
 }
 
 /* --- simulated --- */
@@ -177,10 +174,9 @@ static enum atl_code simulated_open(const char *path, uint32_t timeout_ms, int *
 
 static enum atl_code simulated_disarm(int fd, struct atl_error *err)
 {
-    enum atl_code code = write_byte(fd, 'V', err);
-    if (code == ATL_OK)
-        (void)close(fd);
-    return code;
+    ATL_TRY(write_byte(fd, 'V', err));
+    (void)close(fd);
+    return ATL_OK;
 }
 
 static const struct watchdog_driver linux_driver = {"linux", linux_check, linux_open, feed_device,

@@ -121,10 +121,9 @@ static enum atl_code read_links(struct sim *sim, const struct line *line, struct
         if (links.b == NULL)
             return ATL_E_INVALID;
     }
-    enum atl_code code = parse_on_off(line, at, &links.on, err);
-    if (code == ATL_OK)
-        *ret_links = links;
-    return code;
+    ATL_TRY(parse_on_off(line, at, &links.on, err));
+    *ret_links = links;
+    return ATL_OK;
 }
 
 /* Once all links of a node are restored, a reset is acceptable only for a short time. */
@@ -138,9 +137,9 @@ static void end_excuses(struct sim *sim)
 static enum atl_code do_network(struct sim *sim, struct line *line, struct atl_error *err)
 {
     struct links links = {.on = false};
-    enum atl_code code = read_links(sim, line, &links, err);
-    if (code != ATL_OK || links.a == NULL)
-        return code;
+    ATL_TRY(read_links(sim, line, &links, err));
+    if (links.a == NULL)
+        return ATL_OK;
     for (int net = links.first; net <= links.last; net++)
         for (int i = 0; i < sim->node_count; i++) {
             if (links.b != NULL && links.b->index != i)

@@ -76,9 +76,9 @@ static void replay_agent(const Atoll__Ha__V1__LrmView *view, FILE *out)
 enum atl_code sim_replay(const char *path, FILE *out, struct atl_error *err)
 {
     Atoll__Ha__V1__Saved *saved = NULL;
-    enum atl_code code = read_saved(path, &saved, err);
-    if (code != ATL_OK || saved == NULL)
-        return code;
+    ATL_TRY(read_saved(path, &saved, err));
+    if (saved == NULL)
+        return ATL_OK;
     if (saved->manager != NULL)
         replay_manager(saved->manager, out);
     if (saved->lrm != NULL)
@@ -132,9 +132,9 @@ enum atl_code sim_from_saved(struct sim *sim, const char *path, Atoll__Ha__V1__S
                              struct atl_error *err)
 {
     Atoll__Ha__V1__Saved *saved = NULL;
-    enum atl_code code = read_saved(path, &saved, err);
-    if (code != ATL_OK || saved == NULL)
-        return code;
+    ATL_TRY(read_saved(path, &saved, err));
+    if (saved == NULL)
+        return ATL_OK;
     *ret_saved = saved;
     const Atoll__Ha__V1__ManagerView *view = saved->manager;
     if (view == NULL || view->n_node > SIM_NODES || view->n_guest > SIM_GUESTS)

@@ -244,21 +244,17 @@ static enum atl_code read_line(struct reader *reader, char *line, struct atl_err
         return ATL_OK;
     if (count == WORDS)
         return atl_fail(err, ATL_E_INVALID, NULL, "more than %d words", WORDS - 1);
-    enum atl_code code = sim_check_line(sim, words, count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sim_check_line(sim, words, count, err));
     if (text_is(words[0], "seed") && count == 2) {
         sim->seed = strtoull(words[1], NULL, 10);
         sim->random = sim->seed * 2 + 1;
         return ATL_OK;
     }
     bool known = false;
-    code = sim_declare(sim, words, count, &known, err);
-    if (known || code != ATL_OK)
-        return code;
-    code = start_cluster(reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sim_declare(sim, words, count, &known, err));
+    if (known)
+        return ATL_OK;
+    ATL_TRY(start_cluster(reader, err));
     double value = count > 1 ? strtod(words[1], NULL) : 0;
     if (text_is(words[0], "delay"))
         sim_run_until(sim, sim->now + (sim_us)(value * SIM_SECOND));

@@ -123,10 +123,10 @@ enum atl_code atl_pbs_blob_check(const void *blob, size_t size, struct atl_pbs_b
                                  struct atl_error *err)
 {
     struct body body = {0};
-    enum atl_code code = find_body(blob, size, &body, err);
-    if (code == ATL_OK && ret_kind)
+    ATL_TRY(find_body(blob, size, &body, err));
+    if (ret_kind)
         *ret_kind = body.kind;
-    return code;
+    return ATL_OK;
 }
 
 /* Decrypts an encrypted body into `to`, or into the codec's buffer if `to` is NULL. */
@@ -157,11 +157,8 @@ enum atl_code atl_pbs_blob_decode(struct atl_pbs_codec *codec, const void *blob,
                                   struct atl_buf *data, struct atl_error *err)
 {
     struct body body = {0};
-    enum atl_code code = find_body(blob, size, &body, err);
-    if (code == ATL_OK)
-        code = decrypt_body(codec, &body, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_body(blob, size, &body, err));
+    ATL_TRY(decrypt_body(codec, &body, NULL, err));
     atl_buf_reset(data);
     if (!body.kind.compressed) {
         atl_buf_add(data, body.bytes, body.size);
@@ -184,13 +181,9 @@ enum atl_code atl_pbs_chunk_decode(struct atl_pbs_codec *codec, const void *blob
                                    size_t data_size, bool *ret_encrypted, struct atl_error *err)
 {
     struct body body = {0};
-    enum atl_code code = find_body(blob, size, &body, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_body(blob, size, &body, err));
     bool fits = !body.kind.compressed && body.size == data_size;
-    code = decrypt_body(codec, &body, fits ? data : NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(decrypt_body(codec, &body, fits ? data : NULL, err));
     size_t length = body.kind.compressed ? expand_body(codec, &body, data, data_size) : body.size;
     if (ZSTD_isError(length))
         return atl_fail(err, ATL_E_INVALID, NULL, "cannot decompress the chunk: %s",

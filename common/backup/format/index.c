@@ -80,10 +80,10 @@ static enum atl_code decode_fixed(const uint8_t *header, size_t body_size, struc
     if (chunk_size == 0 || body_size % ATL_PBS_DIGEST_BYTES != 0 ||
         count_chunks(size, chunk_size) != body_size / ATL_PBS_DIGEST_BYTES)
         return atl_fail(err, ATL_E_INVALID, NULL, "the length of the index does not match the image size");
-    enum atl_code code = atl_pbs_index_init_fixed(index, size, chunk_size, err);
-    if (code == ATL_OK && index->digests)
+    ATL_TRY(atl_pbs_index_init_fixed(index, size, chunk_size, err));
+    if (index->digests)
         memcpy(index->digests, header + ATL_PBS_INDEX_HEADER_BYTES, body_size);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code decode_dynamic(const uint8_t *body, size_t body_size, struct atl_pbs_index *index,
@@ -91,14 +91,13 @@ static enum atl_code decode_dynamic(const uint8_t *body, size_t body_size, struc
 {
     if (body_size % DYNAMIC_ENTRY_BYTES != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the index ends inside an entry");
-    enum atl_code code = ATL_OK;
-    for (size_t at = 0; at < body_size && code == ATL_OK; at += DYNAMIC_ENTRY_BYTES) {
+    for (size_t at = 0; at < body_size; at += DYNAMIC_ENTRY_BYTES) {
         struct atl_pbs_digest digest;
         memcpy(digest.bytes, body + at + 8, sizeof digest.bytes);
         uint64_t end = get_u64(body + at);
-        code = atl_pbs_index_append(index, &digest, end > index->size ? end - index->size : 0, err);
+        ATL_TRY(atl_pbs_index_append(index, &digest, end > index->size ? end - index->size : 0, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_index_decode(const void *bytes, size_t size, struct atl_pbs_index *ret_index,
@@ -132,9 +131,7 @@ enum atl_code atl_pbs_index_decode_file(const struct atl_pbs_file *file, const s
                                         struct atl_pbs_index *ret_index, struct atl_error *err)
 {
     struct atl_pbs_index index = {0};
-    enum atl_code code = atl_pbs_index_decode(bytes->data, bytes->length, &index, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_index_decode(bytes->data, bytes->length, &index, err));
     if (index.fixed != (atl_pbs_file_kind_of(file->name) == ATL_PBS_FILE_FIXED) || index.size != file->size ||
         memcmp(bytes->data + CSUM_AT, file->csum.bytes, sizeof file->csum.bytes) != 0) {
         atl_pbs_index_done(&index);

@@ -110,9 +110,7 @@ enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase, st
     if (!file)
         return atl_fail(err, ATL_E_INVALID, NULL, "not a key file: expected a JSON object");
     ATL_CLEANUP(atl_pbs_key_done) struct atl_pbs_key key = {0};
-    enum atl_code code = read_secret(file, passphrase, key.secret, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_secret(file, passphrase, key.secret, err));
     atl_pbs_key_init(&key, key.secret, read_time(atl_pbs_json_get_text(file, "created")));
     const char *stated = atl_pbs_json_get_text(file, "fingerprint");
     struct atl_pbs_digest fingerprint;
@@ -127,12 +125,11 @@ enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase, st
 static enum atl_code visit_key_rows(struct json_object *rows, atl_pbs_key_text_fn *fn, void *user,
                                     struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < json_object_array_length(rows); i++) {
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
         const char *text = atl_pbs_json_get_text(json_object_array_get_idx(rows, i), "key");
-        code = fn(text ? text : "", user, err);
+        ATL_TRY(fn(text ? text : "", user, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, void *user,

@@ -71,9 +71,7 @@ static enum atl_code append_file(struct atl_pbs_manifest *manifest, const struct
 enum atl_code atl_pbs_manifest_add(struct atl_pbs_manifest *manifest, const struct atl_pbs_file *file,
                                    struct atl_error *err)
 {
-    enum atl_code code = append_file(manifest, file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(append_file(manifest, file, err));
     char csum[ATL_PBS_DIGEST_TEXT_SIZE];
     atl_pbs_digest_to_text(&file->csum, csum);
     struct json_object *entry = json_object_new_object();

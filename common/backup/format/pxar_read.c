@@ -58,10 +58,7 @@ static enum atl_code peek_record(struct atl_pxar_reader *reader, struct atl_erro
         return ATL_OK;
     if (!lies_within(reader->offset, sizeof header, reader->end))
         return fail_damaged(reader, "it ends too early", err);
-    enum atl_code code =
-        reader->archive.read(reader->archive.user, reader->offset, header, sizeof header, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(reader->archive.read(reader->archive.user, reader->offset, header, sizeof header, err));
     const uint64_t size = pxar_get(header + 8, 8);
     if (size < sizeof header || !lies_within(reader->offset, size, reader->end))
         return fail_damaged(reader, "a record has a wrong length", err);
@@ -209,15 +206,11 @@ static enum atl_code take_attributes(struct atl_pxar_reader *reader, struct atl_
 {
     struct attributes found = {0};
     while (reader->offset < reader->end) { /* a FIFO that _seek() found ends with its attributes */
-        enum atl_code code = peek_record(reader, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(peek_record(reader, err));
         const struct attribute_type *kind = find_attribute_type(reader->type);
         if (kind == NULL)
             break;
-        code = take_attribute(reader, kind, &found, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(take_attribute(reader, kind, &found, err));
     }
     finish_attributes(reader, &found);
     return ATL_OK;
@@ -296,9 +289,7 @@ static enum atl_code take_entry(struct atl_pxar_reader *reader, struct atl_error
     struct atl_pxar_entry *entry = &reader->entry;
     atl_arena_reset(&reader->arena);
     *entry = (struct atl_pxar_entry){.path = reader->path};
-    enum atl_code code = peek_record(reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(peek_record(reader, err));
     if (reader->type == PXAR_HARDLINK)
         return take_hardlink(reader, err);
     const uint8_t *body = take_record(reader, PXAR_ENTRY, PXAR_ENTRY_SIZE, err);
@@ -313,8 +304,8 @@ static enum atl_code take_entry(struct atl_pxar_reader *reader, struct atl_error
     entry->mtime_ns = (uint32_t)pxar_get(body + 32, 4);
     if (entry->mtime_ns >= ATL_SECOND)
         return fail_damaged(reader, "the time is invalid", err);
-    code = take_attributes(reader, err);
-    return code == ATL_OK ? take_content(reader, err) : code;
+    ATL_TRY(take_attributes(reader, err));
+    return take_content(reader, err);
 }
 
 /* Reads a name and appends it to the first `length` bytes of the path. */
@@ -337,18 +328,18 @@ static enum atl_code take_name(struct atl_pxar_reader *reader, size_t length, st
 /* Moves to the ENTRY of the root. */
 static enum atl_code skip_prelude(struct atl_pxar_reader *reader, struct atl_error *err)
 {
-    enum atl_code code = peek_record(reader, err);
-    if (code != ATL_OK || reader->type != PXAR_FORMAT_VERSION)
-        return code;
+    ATL_TRY(peek_record(reader, err));
+    if (reader->type != PXAR_FORMAT_VERSION)
+        return ATL_OK;
     const uint8_t *body = take_record(reader, PXAR_FORMAT_VERSION, 8, err);
     if (body == NULL)
         return err->code;
     if (pxar_get(body, 8) != 2)
         return fail_damaged(reader, "the format version is unknown", err);
-    code = peek_record(reader, err);
-    if (code == ATL_OK && reader->type == PXAR_PRELUDE)
+    ATL_TRY(peek_record(reader, err));
+    if (reader->type == PXAR_PRELUDE)
         skip_record(reader);
-    return code;
+    return ATL_OK;
 }
 
 /* Reads the last item of the table, so that a stream cannot end inside it unnoticed. */
@@ -359,24 +350,20 @@ static enum atl_code take_goodbye(struct atl_pxar_reader *reader, struct atl_err
         return fail_damaged(reader, "the table of a folder has a wrong length", err);
     skip_record(reader);
     reader->depth--;
-    enum atl_code code =
-        reader->archive.read(reader->archive.user, reader->offset - sizeof tail, tail, sizeof tail, err);
-    if (code == ATL_OK && pxar_get(tail, 8) != PXAR_GOODBYE_TAIL)
+    ATL_TRY(reader->archive.read(reader->archive.user, reader->offset - sizeof tail, tail, sizeof tail, err));
+    if (pxar_get(tail, 8) != PXAR_GOODBYE_TAIL)
         return fail_damaged(reader, "the table of a folder has no end mark", err);
-    return code;
+    return ATL_OK;
 }
 
 /* Moves to the records of the next entry. The depth is then 0 if there is none. */
 static enum atl_code find_next(struct atl_pxar_reader *reader, struct atl_error *err)
 {
     while (reader->depth > 0) {
-        enum atl_code code = peek_record(reader, err);
-        if (code == ATL_OK && reader->type != PXAR_GOODBYE)
+        ATL_TRY(peek_record(reader, err));
+        if (reader->type != PXAR_GOODBYE)
             return take_name(reader, reader->lengths[reader->depth - 1], err);
-        if (code == ATL_OK)
-            code = take_goodbye(reader, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(take_goodbye(reader, err));
     }
     return ATL_OK;
 }
@@ -419,11 +406,10 @@ static enum atl_code check_payload(struct atl_pxar_reader *reader, struct atl_er
         !lies_within(reader->content_offset, entry->size, reader->payload.size))
         return fail_damaged(reader, "the content of the file is missing", err);
     atl_pxar_payload_header(ATL_PXAR_PAYLOAD_FILE, entry->size, expected);
-    enum atl_code code =
-        reader->payload.read(reader->payload.user, entry->payload_offset, header, sizeof header, err);
-    if (code == ATL_OK && memcmp(header, expected, sizeof header) != 0)
+    ATL_TRY(reader->payload.read(reader->payload.user, entry->payload_offset, header, sizeof header, err));
+    if (memcmp(header, expected, sizeof header) != 0)
         return fail_damaged(reader, "the payload stream has another file at this place", err);
-    return code;
+    return ATL_OK;
 }
 
 uint64_t atl_pxar_payload_offset(const struct atl_pxar_reader *reader)
@@ -436,13 +422,10 @@ enum atl_code atl_pxar_read(struct atl_pxar_reader *reader, void *bytes, size_t 
 {
     const struct atl_pxar_source *source = reader->entry.is_reference ? &reader->payload : &reader->archive;
     const size_t count = reader->content_left < size ? reader->content_left : size;
-    enum atl_code code = ATL_OK;
     if (count > 0 && reader->entry.is_reference && reader->content_left == reader->entry.size)
-        code = check_payload(reader, err);
-    if (count > 0 && code == ATL_OK)
-        code = source->read(source->user, reader->content_offset, bytes, count, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(check_payload(reader, err));
+    if (count > 0)
+        ATL_TRY(source->read(source->user, reader->content_offset, bytes, count, err));
     reader->content_offset += count;
     reader->content_left -= count;
     *ret_size = count;
@@ -472,15 +455,11 @@ static enum atl_code open_table(struct atl_pxar_reader *reader, struct table *ta
 {
     const struct atl_pxar_entry *entry = NULL;
     uint8_t tail[PXAR_ITEM_SIZE];
-    enum atl_code code = atl_pxar_next(reader, &entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pxar_next(reader, &entry, err));
     if (reader->entry.kind != ATL_PXAR_FOLDER)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'/%.200s' is not a folder", reader->path);
     /* The folder's ENTRY lies before the end, and is larger than the item. */
-    code = reader->archive.read(reader->archive.user, reader->end - sizeof tail, tail, sizeof tail, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(reader->archive.read(reader->archive.user, reader->end - sizeof tail, tail, sizeof tail, err));
     const uint64_t size = pxar_get(tail + 16, 8);
     if (pxar_get(tail, 8) != PXAR_GOODBYE_TAIL || size > reader->end - reader->offset ||
         size < ATL_PXAR_HEADER_SIZE + PXAR_ITEM_SIZE || size % PXAR_ITEM_SIZE != ATL_PXAR_HEADER_SIZE ||
@@ -497,11 +476,9 @@ static enum atl_code read_item(struct atl_pxar_reader *reader, const struct tabl
                                struct pxar_item *item, struct atl_error *err)
 {
     uint8_t bytes[PXAR_ITEM_SIZE];
-    enum atl_code code =
-        reader->archive.read(reader->archive.user, table->start + ATL_PXAR_HEADER_SIZE + index * sizeof bytes,
-                             bytes, sizeof bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(reader->archive.read(reader->archive.user,
+                                 table->start + ATL_PXAR_HEADER_SIZE + index * sizeof bytes, bytes,
+                                 sizeof bytes, err));
     const uint64_t distance = pxar_get(bytes + 8, 8);
     const uint64_t size = pxar_get(bytes + 16, 8);
     if (distance > table->start - table->folder_start || size > distance)
@@ -525,15 +502,13 @@ static enum atl_code search_table(struct atl_pxar_reader *reader, const struct t
     struct pxar_item item = {0};
     if (index >= table->count)
         return ATL_E_ABSENT;
-    enum atl_code code = read_item(reader, table, index, &item, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_item(reader, table, index, &item, err));
     if (hash != item.hash)
         return search_table(reader, table, 2 * index + (hash < item.hash ? 1 : 2), name, err);
-    code = enter_item(reader, table, &item, err);
-    if (code != ATL_OK || strcmp(atl_pxar_path_name(reader->path), name) == 0)
-        return code;
-    code = search_table(reader, table, 2 * index + 1, name, err);
+    ATL_TRY(enter_item(reader, table, &item, err));
+    if (strcmp(atl_pxar_path_name(reader->path), name) == 0)
+        return ATL_OK;
+    enum atl_code code = search_table(reader, table, 2 * index + 1, name, err);
     return code == ATL_E_ABSENT ? search_table(reader, table, 2 * index + 2, name, err) : code;
 }
 

@@ -126,9 +126,8 @@ enum atl_code atl_vma_header_read(const uint8_t *bytes, size_t size, struct atl_
                                   struct atl_error *err)
 {
     size_t whole = SIZE_MAX;
-    enum atl_code code = size >= ATL_VMA_PREFIX ? atl_vma_header_size(bytes, &whole, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (size >= ATL_VMA_PREFIX)
+        ATL_TRY(atl_vma_header_size(bytes, &whole, err));
     if (size < whole)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive ends inside its header");
     if (!has_right_sum(bytes, whole, AT_HEADER_SUM))
@@ -190,9 +189,7 @@ enum atl_code atl_vma_header_write(const struct atl_vma_header *header, struct a
 {
     ATL_BUF_AT_EXIT struct atl_buf blobs = {0};
     ATL_FREE_AT_EXIT uint8_t *tables = atl_alloc0(TABLES_SIZE);
-    enum atl_code code = fill_tables(header, tables, &blobs, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fill_tables(header, tables, &blobs, err));
     memcpy(tables, header_magic, sizeof header_magic);
     atl_big_endian_put(tables + AT_VERSION, 4, 1);
     memcpy(tables + AT_UUID, header->uuid, sizeof header->uuid);

@@ -233,11 +233,8 @@ enum atl_code atl_machine_translate(struct atl_machine *machine, const char *sou
     settings->name = to_dns_name(machine->name, arena);
     settings->description = to_description(machine->description, arena);
     pb_storage_import_settings_set_ostype(settings, machine->ostype);
-    enum atl_code code = set_size(machine, settings, err);
-    if (code == ATL_OK)
-        code = atl_machine_assign_drives(machine, metadata, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(set_size(machine, settings, err));
+    ATL_TRY(atl_machine_assign_drives(machine, metadata, err));
     set_firmware(machine, metadata);
     set_serial_ports(machine, settings);
     add_nics(machine, metadata->net);

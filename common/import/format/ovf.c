@@ -166,12 +166,10 @@ static enum atl_code read_disk(struct reader *r, const struct atl_xml *item, str
         return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no entry in DiskSection", resource);
     if (!read_controller(r, text_of(r, item, "Parent"), &disk))
         return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no IDE, SCSI or SATA controller", resource);
-    enum atl_code code = read_source(r, source, &disk, err);
-    if (code == ATL_OK)
-        code = atl_machine_add_disk(r->machine, disk, err);
-    if (code == ATL_OK)
-        r->imported[r->machine->disk_count - 1] = source;
-    return code;
+    ATL_TRY(read_source(r, source, &disk, err));
+    ATL_TRY(atl_machine_add_disk(r->machine, disk, err));
+    r->imported[r->machine->disk_count - 1] = source;
+    return ATL_OK;
 }
 
 /* Such a disk lies on another kind of device, belongs to another size of the machine, or is not attached. */
@@ -339,18 +337,14 @@ enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *m
 {
     struct reader r = {.envelope = envelope, .machine = machine};
     size_t count = 0;
-    enum atl_code code = find_system(&r, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_system(&r, err));
     read_system(&r);
-    for (const struct atl_xml *item = r.hardware->child; code == ATL_OK && item != NULL;
-         item = item->sibling) {
+    for (const struct atl_xml *item = r.hardware->child; item != NULL; item = item->sibling) {
         if (++count > ITEMS_MAX)
             return atl_fail(err, ATL_E_INVALID, NULL, "the machine has more than %d items", ITEMS_MAX);
         if (is_item(&r, item))
-            code = read_item(&r, item, err);
+            ATL_TRY(read_item(&r, item, err));
     }
-    if (code == ATL_OK)
-        warn_about_other_disks(&r);
-    return code;
+    warn_about_other_disks(&r);
+    return ATL_OK;
 }

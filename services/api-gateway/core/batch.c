@@ -27,9 +27,7 @@ static enum atl_code decode_arguments(json_object *arguments, struct atl_arena *
     struct gateway_params body = {0};
     struct atl_errors errors = {0};
     ProtobufCMessage *input = NULL;
-    enum atl_code code = atl_json_params(text, strlen(text), arena, &body.items, &body.count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_json_params(text, strlen(text), arena, &body.items, &body.count, err));
     if (gateway_params_merge(&command->match, &(const struct gateway_params){0}, &body, arena,
                              &command->params, &errors) != ATL_OK ||
         atl_params_decode(table, command->params.items, command->params.count, arena, &input, &errors) !=

@@ -309,9 +309,7 @@ enum atl_code gateway_http_listen(struct gateway_http *http, const char *address
         return atl_fail(err, ATL_E_LIMIT, "listen", "cannot listen on more than %d addresses",
                         GATEWAY_LISTENERS_MAX);
     int fd = -1;
-    enum atl_code code = gateway_socket_listen(address, &fd, ret_port, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(gateway_socket_listen(address, &fd, ret_port, err));
     struct gateway_listener *listener = &http->listeners[http->listener_count++];
     *listener = (struct gateway_listener){.http = http, .fd = fd};
     listener->watch = atl_loop_fd(http->loop, fd, ATL_READ, on_accept, listener);

@@ -54,10 +54,7 @@ static enum atl_code check_storages(const struct job_edit *edit, const Atoll__Ba
         const char *name = storages[i].value;
         if (name == NULL)
             continue;
-        enum atl_code code =
-            backup_jobs_permit(edit->agent, edit->request, "/storage/", name, "Datastore.Allocate", err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(backup_jobs_permit(edit->agent, edit->request, "/storage/", name, "Datastore.Allocate", err));
         if (backup_job_is_enabled(job) &&
             backup_jobs_storage_option(edit->agent, name, "content", edit->arena) == NULL)
             return atl_fail(err, ATL_E_INVALID, storages[i].name, "storage '%s' does not exist", name);
@@ -68,13 +65,10 @@ static enum atl_code check_storages(const struct job_edit *edit, const Atoll__Ba
 static enum atl_code change(const struct job_edit *edit, struct atl_section *section,
                             const ProtobufCMessage *input, struct atl_txn *txn, struct atl_error *err)
 {
-    enum atl_code code =
-        backup_job_change(section, atl_request_rpc(edit->request)->input, input, edit->arena, err);
-    if (code == ATL_OK)
-        code = check_storages(edit, (const void *)section->message, err);
-    if (code == ATL_OK)
-        store(edit, txn);
-    return code;
+    ATL_TRY(backup_job_change(section, atl_request_rpc(edit->request)->input, input, edit->arena, err));
+    ATL_TRY(check_storages(edit, (const void *)section->message, err));
+    store(edit, txn);
+    return ATL_OK;
 }
 
 static enum atl_code create_job(struct atl_request *request, const ProtobufCMessage *input,
@@ -85,9 +79,7 @@ static enum atl_code create_job(struct atl_request *request, const ProtobufCMess
     struct job_edit edit;
     const char *type = backup_jobs_type(request);
     const uint8_t *random = atl_request_id(request);
-    enum atl_code code = load(&edit, request, input, user, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(load(&edit, request, input, user, err));
     if (edit.id == NULL)
         edit.id = atl_arena_format(edit.arena, "%s-%016" PRIx64,
                                    strcmp(type, BACKUP_JOB_TEST) == 0 ? "test" : "backup",
@@ -104,10 +96,9 @@ static enum atl_code update_job(struct atl_request *request, const ProtobufCMess
     (void)errors;
     struct job_edit edit;
     struct atl_section *section = NULL;
-    enum atl_code code = load(&edit, request, input, user, err);
-    if (code == ATL_OK)
-        code = backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err);
-    return code == ATL_OK ? change(&edit, section, input, txn, err) : code;
+    ATL_TRY(load(&edit, request, input, user, err));
+    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
+    return change(&edit, section, input, txn, err);
 }
 
 static void remove_job(struct job_edit *edit, struct atl_section *section, struct atl_txn *txn)
@@ -127,11 +118,8 @@ static enum atl_code delete_job(struct atl_request *request, const ProtobufCMess
     (void)errors;
     struct job_edit edit;
     struct atl_section *section = NULL;
-    enum atl_code code = load(&edit, request, input, user, err);
-    if (code == ATL_OK)
-        code = backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(load(&edit, request, input, user, err));
+    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
     remove_job(&edit, section, txn);
     store(&edit, txn);
     return ATL_OK;
@@ -179,13 +167,9 @@ static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage
     (void)errors;
     struct job_edit edit;
     struct atl_section *section = NULL;
-    enum atl_code code = load(&edit, request, input, user, err);
-    if (code == ATL_OK)
-        code = backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err);
-    if (code == ATL_OK)
-        code = backup_job_check(section, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(load(&edit, request, input, user, err));
+    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
+    ATL_TRY(backup_job_check(section, err));
     struct backup_schedule schedule =
         backup_scheduler_load(edit.agent, (const void *)section->message, edit.arena);
     const struct backup_guests guests =

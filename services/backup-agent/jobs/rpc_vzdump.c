@@ -123,11 +123,10 @@ static enum atl_code select_guests(const struct vzdump_op *op, struct atl_error 
     if (!backup_selection_given(options) && !options->stop)
         return atl_fail(err, ATL_E_INVALID, "vmid", "select guests with vmid, all or pool");
     const struct backup_guests guests = backup_jobs_select(op->agent, options, op->arena);
-    enum atl_code code = ATL_OK;
     op->spec->vmid = atl_arena_array(op->arena, uint32_t, guests.count + 1);
-    for (size_t i = 0; i < guests.count && code == ATL_OK; i++)
-        code = add_guest(op, &guests.items[i], err);
-    return code;
+    for (size_t i = 0; i < guests.count; i++)
+        ATL_TRY(add_guest(op, &guests.items[i], err));
+    return ATL_OK;
 }
 
 /* The command creates a folder with a named pipe, and passes it as dumpdir. */
@@ -147,18 +146,14 @@ static enum atl_code check_stdout(const struct vzdump_op *op, struct atl_error *
 static enum atl_code prepare(const struct vzdump_op *op, struct atl_error *err)
 {
     const Atoll__Backup__V1__VzdumpOptions *options = op->spec->settings->options;
-    enum atl_code code = check_node(op->agent, op->input->node, err);
-    if (code == ATL_OK)
-        code = backup_settings_check(op->given, err);
-    if (code == ATL_OK)
-        code = check_permissions(op, err);
-    if (code == ATL_OK)
-        code = check_share(op, err);
-    if (code == ATL_OK)
-        code = select_guests(op, err);
-    if (code == ATL_OK && backup_selection_given(options))
-        code = backup_jobs_check_names(op->agent, options, err);
-    return code == ATL_OK ? check_stdout(op, err) : code;
+    ATL_TRY(check_node(op->agent, op->input->node, err));
+    ATL_TRY(backup_settings_check(op->given, err));
+    ATL_TRY(check_permissions(op, err));
+    ATL_TRY(check_share(op, err));
+    ATL_TRY(select_guests(op, err));
+    if (backup_selection_given(options))
+        ATL_TRY(backup_jobs_check_names(op->agent, options, err));
+    return check_stdout(op, err);
 }
 
 static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -118,9 +118,7 @@ enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *path =
         atl_format("%s/backup-agent/%s", atl_task_state_dir(run->task), run->queue_name);
-    enum atl_code code = backup_queue_init(&run->queue, path, atl_task_parts(run->task)->user, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_queue_init(&run->queue, path, atl_task_parts(run->task)->user, err));
     run->queue.place.stops = strcmp(run->options->mode, "stop") == 0;
     run->queue.place.has_script = run->options->script != NULL;
     return await_turn(run, 0, lock_deadline(run), err);
@@ -199,14 +197,13 @@ static enum atl_code follow_task(struct backup_run *run, const struct atl_rpc *r
 {
     const void *output = NULL;
     bool ended = false;
-    enum atl_code code = backup_run_call(run, rpc, input, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_run_call(run, rpc, input, &output, err));
     const Atoll__Task__V1__TaskRef *task = output;
     Atoll__Backup__V1__FollowRequest request = pb_backup_follow_request();
     atl_ns answered = atl_clock_monotonic();
     const atl_ns grace_end = answered + SHUTDOWN_GRACE;
     request.upid = task->upid;
+    enum atl_code code = ATL_OK;
     for (atl_ns pause = 5 * ATL_MS; !ended && atl_clock_monotonic() - answered < SILENCE_MAX;) {
         (void)atl_loop_wait(atl_task_loop(run->task), NULL, pause);
         pause = pause < POLL_PERIOD ? pause + pause / 16 : pause;
@@ -351,10 +348,10 @@ static enum atl_code await_start(struct backup_run *run, uint32_t vmid, atl_ns t
         return ATL_OK;
     backup_run_log(run, "INFO", "guest %" PRIu32 " starts in %" PRId64 " s (spread)", vmid,
                    remaining / ATL_SECOND);
-    enum atl_code code = backup_queue_set(&run->queue, BACKUP_PLACE_AWAY, err);
-    while (code == ATL_OK && atl_clock_monotonic() < time)
-        code = pause_run(run, err);
-    return code;
+    ATL_TRY(backup_queue_set(&run->queue, BACKUP_PLACE_AWAY, err));
+    while (atl_clock_monotonic() < time)
+        ATL_TRY(pause_run(run, err));
+    return ATL_OK;
 }
 
 /* `lockwait` limits the wait for a job's start. A job that has given way to others must not fail for it. */

@@ -12,10 +12,7 @@ static enum atl_code find_newest(struct backup_run *run, char **ret_volid, struc
     const void *output = NULL;
     request.storage = run->options->storage;
     pb_backup_list_backups_request_set_vmid(&request, run->guest.vmid);
-    enum atl_code code =
-        backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_ListBackups, &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_ListBackups, &request.base, &output, err));
     const Atoll__Backup__V1__ListBackupsReply *reply = output;
     for (size_t i = 0; i < reply->n_backup; i++) {
         if (reply->backup[i]->kind != NULL && strcmp(reply->backup[i]->kind, run->guest.kind) == 0) {
@@ -49,12 +46,10 @@ enum atl_code backup_task_restore_test(struct atl_task *task, const uint8_t *spe
                                        struct atl_error *err)
 {
     ATL_CLEANUP(backup_run_done) struct backup_run run;
-    enum atl_code code = backup_run_init(&run, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_run_init(&run, task, spec, size, err));
     run.title = "Test restore";
     run.queue_name = "restoretest";
-    code = backup_run_lock(&run, err);
+    enum atl_code code = backup_run_lock(&run, err);
     if (code == ATL_OK)
         code = backup_run_each(&run, test_guest, err);
     return backup_run_finish(&run, code, err);

@@ -112,12 +112,11 @@ static enum atl_code read_cluster_name(struct backup_run *run, const char **ret_
 {
     Atoll__Cluster__V1__GetStatusRequest request = pb_cluster_get_status_request();
     const void *output = NULL;
-    enum atl_code code =
-        backup_run_call(run, &atl_rpc_cluster_v1_Cluster_GetStatus, &request.base, &output, err);
+    ATL_TRY(backup_run_call(run, &atl_rpc_cluster_v1_Cluster_GetStatus, &request.base, &output, err));
     const Atoll__Cluster__V1__GetStatusReply *reply = output;
-    if (code == ATL_OK && reply->n_entry > 0 && strcmp(reply->entry[0]->type, "cluster") == 0)
+    if (reply->n_entry > 0 && strcmp(reply->entry[0]->type, "cluster") == 0)
         *ret_name = reply->entry[0]->name;
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code annotate(const struct dump *dump, struct atl_error *err)
@@ -172,14 +171,13 @@ static enum atl_code prune(const struct dump *dump, struct atl_error *err)
     pb_backup_prune_guest_request_set_kind(&request, run->guest.kind);
     request.vmid = run->guest.vmid;
     request.retention = retention;
-    enum atl_code code =
-        backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_PruneGuest, &request.base, &output, err);
+    ATL_TRY(backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_PruneGuest, &request.base, &output, err));
     const Atoll__Backup__V1__ListBackupsReply *removed = output;
-    for (size_t i = 0; code == ATL_OK && i < removed->n_backup; i++)
+    for (size_t i = 0; i < removed->n_backup; i++)
         backup_run_log(run, "INFO", "pruned %s", removed->backup[i]->volid);
-    for (size_t i = 0; code == ATL_OK && i < removed->n_refusal; i++)
+    for (size_t i = 0; i < removed->n_refusal; i++)
         backup_run_log(run, "WARN", "%s", removed->refusal[i]);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code store_log(const struct dump *dump, struct atl_error *err)
@@ -201,17 +199,12 @@ static enum atl_code write_backup(struct dump *dump, struct atl_error *err)
 {
     struct backup_run *run = dump->run;
     struct atl_error cause = {0};
-    enum atl_code code = plan_place(dump, run->guest.kind, dump->request, err);
-    if (code == ATL_OK)
-        code = run_phase(dump, "backup-start", err);
-    if (code == ATL_OK && atl_task_stopped(run->task))
-        code = atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(plan_place(dump, run->guest.kind, dump->request, err));
+    ATL_TRY(run_phase(dump, "backup-start", err));
+    if (atl_task_stopped(run->task))
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     dump->request->hook = run->options->script != NULL ? build_hook(dump) : NULL;
-    code = backup_run_work(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_run_work(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err));
     if (annotate(dump, &cause) != ATL_OK)
         return atl_fail(err, cause.code, NULL,
                         "the backup exists, but its notes or protection are missing: %s", cause.text);
@@ -271,10 +264,10 @@ static enum atl_code run_job_phase(struct backup_run *run, const char *phase, st
 static enum atl_code run_job(struct backup_run *run, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    enum atl_code code = backup_run_lock(run, err);
-    if (code != ATL_OK || run->spec->n_vmid == 0)
-        return code;
-    code = run_job_phase(run, "job-init", err);
+    ATL_TRY(backup_run_lock(run, err));
+    if (run->spec->n_vmid == 0)
+        return ATL_OK;
+    enum atl_code code = run_job_phase(run, "job-init", err);
     if (code == ATL_OK)
         code = run_job_phase(run, "job-start", err);
     if (code == ATL_OK)
@@ -290,9 +283,7 @@ enum atl_code backup_task_vzdump(struct atl_task *task, const uint8_t *spec, siz
                                  struct atl_error *err)
 {
     ATL_CLEANUP(backup_run_done) struct backup_run run;
-    enum atl_code code = backup_run_init(&run, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_run_init(&run, task, spec, size, err));
     run.title = "Backup";
     run.queue_name = "vzdump";
     backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",

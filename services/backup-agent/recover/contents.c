@@ -61,45 +61,42 @@ static enum atl_code copy_file(struct atl_pbs_reader *reader, const char *name, 
 {
     if (atl_pbs_file_kind_of(name) == ATL_PBS_FILE_BLOB) {
         ATL_BUF_AT_EXIT struct atl_buf data = {0};
-        enum atl_code code = atl_pbs_reader_get_blob(reader, name, &data, err);
-        return code == ATL_OK ? write_piece(target, 0, data.data, data.length, err) : code;
+        ATL_TRY(atl_pbs_reader_get_blob(reader, name, &data, err));
+        return write_piece(target, 0, data.data, data.length, err);
     }
     struct atl_pbs_restore restore = {.name = name, .write = write_piece, .context = target};
     struct atl_pbs_progress progress = {0};
     restore.in_order = target->fd >= 0 && !target->is_file;
     restore.progress = isatty(STDERR_FILENO) ? show_progress : NULL;
-    enum atl_code code = atl_pbs_reader_restore(reader, &restore, &progress, err);
-    if (code == ATL_OK && target->is_file && ftruncate(target->fd, (off_t)progress.total_bytes) != 0)
+    ATL_TRY(atl_pbs_reader_restore(reader, &restore, &progress, err));
+    if (target->is_file && ftruncate(target->fd, (off_t)progress.total_bytes) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the target: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code backup_recover_check(const struct backup_recover *recover, const char *path,
                                    struct atl_error *err)
 {
     ATL_CLEANUP(free_reader) struct atl_pbs_reader *reader = NULL;
-    enum atl_code code = backup_recover_open(recover, path, &reader, err);
-    for (size_t i = 0; code == ATL_OK && i < atl_pbs_reader_manifest(reader)->file_count; i++)
-        code = copy_file(reader, atl_pbs_reader_manifest(reader)->files[i].name, &(struct target){.fd = -1},
-                         err);
-    if (code == ATL_OK)
-        printf("%s\tok\n", path);
-    return code;
+    ATL_TRY(backup_recover_open(recover, path, &reader, err));
+    for (size_t i = 0; i < atl_pbs_reader_manifest(reader)->file_count; i++)
+        ATL_TRY(copy_file(reader, atl_pbs_reader_manifest(reader)->files[i].name, &(struct target){.fd = -1},
+                          err));
+    printf("%s\tok\n", path);
+    return ATL_OK;
 }
 
 enum atl_code backup_recover_restore(const struct backup_recover *recover, struct atl_error *err)
 {
     const char *name = recover->operands[1], *path = recover->operands[2];
     ATL_CLEANUP(free_reader) struct atl_pbs_reader *reader = NULL;
-    enum atl_code code = backup_recover_open(recover, recover->operands[0], &reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_recover_open(recover, recover->operands[0], &reader, err));
     if (strcmp(path, "-") == 0)
         return copy_file(reader, name, &(struct target){.fd = STDOUT_FILENO}, err);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create %s: %s", path, strerror(errno));
-    code = copy_file(reader, name, &(struct target){.fd = fd, .is_file = true}, err);
+    enum atl_code code = copy_file(reader, name, &(struct target){.fd = fd, .is_file = true}, err);
     if (code == ATL_OK && fsync(fd) != 0)
         code = atl_fail(err, ATL_E_IO, NULL, "cannot write %s: %s", path, strerror(errno));
     close(fd);
@@ -125,9 +122,8 @@ static enum atl_code extract_views(struct atl_pbs_view *metadata, struct atl_pbs
     struct atl_pxar_source second = {read_view, payload, payload ? atl_pbs_view_index(payload)->size : 0};
     ATL_PXAR_READER_AT_EXIT struct atl_pxar_reader *archive =
         atl_pxar_reader_new(&first, payload ? &second : NULL);
-    enum atl_code code = path ? atl_pxar_seek(archive, path, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (path)
+        ATL_TRY(atl_pxar_seek(archive, path, err));
     ATL_CLOSE_AT_EXIT int fd =
         mkdir(folder, 0700) == 0 ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0)
@@ -148,13 +144,11 @@ enum atl_code backup_recover_extract(const struct backup_recover *recover, struc
     if (!ending && !strstr(name, ".pxar.didx"))
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the name of a file archive ends with .pxar.didx or .mpxar.didx");
-    enum atl_code code = backup_recover_open(recover, recover->operands[0], &reader, err);
-    if (code == ATL_OK)
-        code = atl_pbs_view_open(reader, name, &options, &metadata, err);
-    if (code == ATL_OK && ending) {
+    ATL_TRY(backup_recover_open(recover, recover->operands[0], &reader, err));
+    ATL_TRY(atl_pbs_view_open(reader, name, &options, &metadata, err));
+    if (ending) {
         ending[1] = 'p';
-        code = atl_pbs_view_open(reader, payload_name, &options, &payload, err);
+        ATL_TRY(atl_pbs_view_open(reader, payload_name, &options, &payload, err));
     }
-    return code == ATL_OK ? extract_views(metadata, payload, recover->operands[2], recover->operands[3], err)
-                          : code;
+    return extract_views(metadata, payload, recover->operands[2], recover->operands[3], err);
 }

@@ -57,10 +57,8 @@ static enum atl_code read_keys(struct backup_recover *recover, const char *path,
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_error cause = {0};
-    enum atl_code code = atl_fs_read(path, KEY_FILE_BYTES_MAX, NULL, &text, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_pbs_key_texts_each(text.data, add_key, recover, &cause);
+    ATL_TRY(atl_fs_read(path, KEY_FILE_BYTES_MAX, NULL, &text, err));
+    enum atl_code code = atl_pbs_key_texts_each(text.data, add_key, recover, &cause);
     explicit_bzero(text.data, text.length);
     return code == ATL_OK ? ATL_OK : atl_fail(err, code, NULL, "%s: %s", path, cause.text);
 }

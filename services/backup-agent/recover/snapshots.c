@@ -22,18 +22,17 @@ static enum atl_code open_source(const char *store, const char *path, struct atl
         atl_buf_printf(&ns, "%s%.*s", ns.length ? "/" : "", (int)length, path + 3);
         path += 3 + length + 1;
     }
-    enum atl_code code = atl_pbs_snapshot_from_text(path, name, err);
-    return code == ATL_OK ? atl_pbs_source_from_folder(store, ns.data, name, source, err) : code;
+    ATL_TRY(atl_pbs_snapshot_from_text(path, name, err));
+    return atl_pbs_source_from_folder(store, ns.data, name, source, err);
 }
 
 enum atl_code backup_recover_snapshot_init(struct backup_recover_snapshot *snapshot, const char *store,
                                            const char *path, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf blob = {0};
-    enum atl_code code = open_source(store, path, &snapshot->name, &snapshot->source, err);
-    if (code == ATL_OK)
-        code = snapshot->source.get_file(snapshot->source.context, ATL_PBS_MANIFEST_BLOB, &blob, err);
-    return code == ATL_OK ? atl_pbs_manifest_decode(blob.data, blob.length, &snapshot->manifest, err) : code;
+    ATL_TRY(open_source(store, path, &snapshot->name, &snapshot->source, err));
+    ATL_TRY(snapshot->source.get_file(snapshot->source.context, ATL_PBS_MANIFEST_BLOB, &blob, err));
+    return atl_pbs_manifest_decode(blob.data, blob.length, &snapshot->manifest, err);
 }
 
 void backup_recover_snapshot_done(struct backup_recover_snapshot *snapshot)
@@ -57,9 +56,7 @@ enum atl_code backup_recover_open(const struct backup_recover *recover, const ch
                                   struct atl_pbs_reader **ret_reader, struct atl_error *err)
 {
     ATL_CLEANUP(backup_recover_snapshot_done) struct backup_recover_snapshot snapshot = {0};
-    enum atl_code code = backup_recover_snapshot_init(&snapshot, recover->store, path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_recover_snapshot_init(&snapshot, recover->store, path, err));
     const struct atl_pbs_source source = snapshot.source;
     snapshot.source = (struct atl_pbs_source){0};
     return atl_pbs_reader_open_source(&source, &snapshot.name, choose_key(recover, &snapshot.manifest),
@@ -123,9 +120,7 @@ static enum atl_code print_snapshot(const struct backup_recover *recover, const 
                                     struct atl_error *err)
 {
     ATL_CLEANUP(backup_recover_snapshot_done) struct backup_recover_snapshot snapshot = {0};
-    enum atl_code code = backup_recover_snapshot_init(&snapshot, recover->store, path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_recover_snapshot_init(&snapshot, recover->store, path, err));
     char fingerprint[ATL_PBS_FINGERPRINT_TEXT_SIZE] = "-";
     uint64_t size = 0;
     if (snapshot.manifest.has_fingerprint)
@@ -180,17 +175,11 @@ enum atl_code backup_recover_key(const struct backup_recover *recover, struct at
     ATL_BUF_AT_EXIT struct atl_buf sealed = {0};
     ATL_BUF_AT_EXIT struct atl_buf pem = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = backup_recover_snapshot_init(&snapshot, recover->store, recover->operands[0], err);
-    if (code == ATL_OK)
-        code = read_sealed_key(&snapshot, &sealed, err);
-    if (code == ATL_OK)
-        code = atl_fs_read(recover->operands[1], 65536, NULL, &pem, err);
-    if (code == ATL_OK)
-        code = atl_pbs_master_open(pem.data, recover->passphrase, &sealed, &key, err);
-    if (code == ATL_OK)
-        code = atl_pbs_manifest_verify(&snapshot.manifest, &key, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_recover_snapshot_init(&snapshot, recover->store, recover->operands[0], err));
+    ATL_TRY(read_sealed_key(&snapshot, &sealed, err));
+    ATL_TRY(atl_fs_read(recover->operands[1], 65536, NULL, &pem, err));
+    ATL_TRY(atl_pbs_master_open(pem.data, recover->passphrase, &sealed, &key, err));
+    ATL_TRY(atl_pbs_manifest_verify(&snapshot.manifest, &key, err));
     atl_pbs_key_to_text(&key, &text);
     puts(text.data);
     return ATL_OK;

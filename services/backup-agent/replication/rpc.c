@@ -105,20 +105,16 @@ static enum atl_code create_job(struct atl_request *request, const ProtobufCMess
     const Atoll__Replication__V1__CreateJobRequest *params = (const void *)input;
     uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
     struct backup_replication_view view;
-    enum atl_code code = require(user, request, params->id, "VM.Replicate", err);
-    if (code == ATL_OK)
-        code = backup_replication_view_read(user, atl_request_arena(request), &view, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require(user, request, params->id, "VM.Replicate", err));
+    ATL_TRY(backup_replication_view_read(user, atl_request_arena(request), &view, err));
     const struct backup_replication_guest *guest = backup_replication_guest(&view, vmid);
     if (guest == NULL)
         return atl_fail(err, ATL_E_INVALID, "id", "guest %" PRIu32 " does not exist", vmid);
     if (!backup_replication_is_member(&view, params->target))
         return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", params->target);
-    code = backup_replication_add(&view.config, params, guest->node, err);
-    if (code == ATL_OK)
-        backup_replication_put_config(&view, txn);
-    return code;
+    ATL_TRY(backup_replication_add(&view.config, params, guest->node, err));
+    backup_replication_put_config(&view, txn);
+    return ATL_OK;
 }
 
 static enum atl_code update_job(struct atl_request *request, const ProtobufCMessage *input,
@@ -131,10 +127,9 @@ static enum atl_code update_job(struct atl_request *request, const ProtobufCMess
     struct backup_replication_job *job = open_job(user, request, params->id, "VM.Replicate", &view, err);
     if (job == NULL)
         return err->code;
-    enum atl_code code = backup_replication_change(&view.config, job, params, err);
-    if (code == ATL_OK)
-        backup_replication_put_config(&view, txn);
-    return code;
+    ATL_TRY(backup_replication_change(&view.config, job, params, err));
+    backup_replication_put_config(&view, txn);
+    return ATL_OK;
 }
 
 static enum atl_code delete_job(struct atl_request *request, const ProtobufCMessage *input,

@@ -38,10 +38,8 @@ enum atl_code backup_replication_view_read(struct backup_agent *agent, struct at
     if (!atl_tree_cache_ready(agent->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "backup-agent has not read the configuration yet");
     const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, BACKUP_REPLICATION_CFG);
-    enum atl_code code = backup_replication_read(file != NULL ? file->bytes : "",
-                                                 file != NULL ? file->size : 0, arena, &view.config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_replication_read(file != NULL ? file->bytes : "", file != NULL ? file->size : 0, arena,
+                                    &view.config, err));
     atl_tree_cache_each(agent->tree_cache, "nodes/", add_guest, &view);
     if (view.guest_count > 0)
         qsort(view.guests, view.guest_count, sizeof *view.guests, by_vmid);

@@ -127,12 +127,12 @@ static enum atl_code load_certificate(struct backup_listener *listener, struct a
     ATL_FREE_AT_EXIT char *key_file = atl_format(BACKUP_KEY_FILE, program->state_dir);
     ATL_FREE_AT_EXIT char *names = atl_format("%s,localhost,127.0.0.1", program->node);
     bool is_missing = access(cert_file, F_OK) != 0 && errno == ENOENT;
-    enum atl_code code = is_missing ? atl_cert_create(names, cert_file, key_file, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (is_missing)
+        ATL_TRY(atl_cert_create(names, cert_file, key_file, err));
     BIO *file = BIO_new_file(cert_file, "r");
     X509 *cert = file != NULL ? PEM_read_bio_X509(file, NULL, NULL, NULL) : NULL;
     struct atl_pbs_digest digest;
+    enum atl_code code = ATL_OK;
     if (cert != NULL && X509_digest(cert, EVP_sha256(), digest.bytes, NULL) == 1)
         atl_pbs_fingerprint_to_text(&digest, listener->fingerprint);
     else
@@ -189,9 +189,7 @@ enum atl_code backup_listener_start(struct backup_stores *stores, const Atoll__D
     if (listener->endpoint != NULL && strcmp(listener->endpoint, endpoint) == 0)
         return ATL_OK;
     stop_listening(listener);
-    enum atl_code code = load_certificate(listener, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(load_certificate(listener, err));
     listener->fd = open_socket(address, port);
     if (listener->fd < 0 && errno == EAFNOSUPPORT && listen->address == NULL)
         listener->fd = open_socket("0.0.0.0", port);

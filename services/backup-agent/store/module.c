@@ -74,10 +74,9 @@ static enum atl_code write_file(const struct backup_stores *stores,
 enum atl_code backup_stores_save(struct backup_stores *stores, const Atoll__Datastore__V1__StoresFile *draft,
                                  struct atl_error *err)
 {
-    enum atl_code code = write_file(stores, draft, err);
-    if (code == ATL_OK)
-        adopt_file(stores, draft);
-    return code;
+    ATL_TRY(write_file(stores, draft, err));
+    adopt_file(stores, draft);
+    return ATL_OK;
 }
 
 void backup_stores_answer(struct backup_stores *stores, struct atl_request *request,

@@ -47,9 +47,7 @@ static enum atl_code identify(const struct login_op *op, struct atl_subject *ret
     const struct atl_authorizer *authorizer = op->stores->agent->authorizer;
     struct atl_arena *arena = atl_request_arena(op->request);
     struct atl_assertion claims;
-    enum atl_code code = atl_assertion_read(op->assertion.data, op->assertion.len, arena, &claims, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_assertion_read(op->assertion.data, op->assertion.len, arena, &claims, err));
     if (atl_authorizer_is_logged_out(authorizer, claims.session))
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the session has ended with a logout");
     return backup_rights_identify(atl_authorizer_acl(authorizer), &claims, atl_clock_wall_seconds(), arena,
@@ -223,13 +221,12 @@ static enum atl_code check_sync(const struct backup_stores *stores,
     struct atl_subject subject;
     if (token != NULL)
         *token++ = '\0';
-    enum atl_code code = atl_subject_init(&subject, atl_authorizer_acl(stores->agent->authorizer), user,
-                                          token, atl_clock_wall_seconds(), arena, err);
-    if (code == ATL_OK &&
-        (atl_subject_granted(&subject, path).privs & atl_priv_from_text("Datastore.Allocate")) == 0)
-        code =
-            atl_fail(err, ATL_E_DENIED, "remote", "permission check failed (%s, Datastore.Allocate)", path);
-    return code == ATL_OK ? backup_check_remote(stores, params->sync->remote, err) : code;
+    ATL_TRY(atl_subject_init(&subject, atl_authorizer_acl(stores->agent->authorizer), user, token,
+                             atl_clock_wall_seconds(), arena, err));
+    if ((atl_subject_granted(&subject, path).privs & atl_priv_from_text("Datastore.Allocate")) == 0)
+        return atl_fail(err, ATL_E_DENIED, "remote", "permission check failed (%s, Datastore.Allocate)",
+                        path);
+    return backup_check_remote(stores, params->sync->remote, err);
 }
 
 static void handle_start_job(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -510,9 +510,8 @@ enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct at
     const bool wants_help = argc > 1 && strcmp(argv[1], "help") == 0;
     const struct alias *alias = first->command[0] == '\0' ? first : NULL;
     int used = 1 + wants_help;
-    enum atl_code code = alias == NULL ? find_command(program, argc, argv, &used, &alias, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (alias == NULL)
+        ATL_TRY(find_command(program, argc, argv, &used, &alias, err));
     if ((argc == 1 && first->form != CLI_FORM_VERSION && first->form != CLI_FORM_TEXT) ||
         (alias == NULL && (wants_help || is_help_option(argv[used - 1])))) {
         ret_aliases->help = program;

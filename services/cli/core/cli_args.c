@@ -192,12 +192,11 @@ static enum atl_code read_parameter(struct reader *r, const char *name, const ch
                         "--%s is a secret and is not accepted on the command line: use - to read it from "
                         "standard input, or @FILE",
                         name);
-    enum atl_code code = add_param(r, name, value);
+    ATL_TRY(add_param(r, name, value));
     /* Links take texts literally, because scripts for the original tools expect that. */
-    if (code == ATL_OK && inline_value == NULL && !r->args->is_link &&
-        cli_option_reads_text(r->args->command->rpc, field))
+    if (inline_value == NULL && !r->args->is_link && cli_option_reads_text(r->args->command->rpc, field))
         r->args->reads_text[r->args->count - 1] = strcmp(value, "-") == 0 || value[0] == '@';
-    return code;
+    return ATL_OK;
 }
 
 /* "atoll events --follow" means "atoll events follow". Filters may come before the flag. */
@@ -269,9 +268,8 @@ static enum atl_code read_option(struct reader *r, const char *word)
         return read_named_option(r, name, inline_value);
     const bool is_known = cli_link_find_option(r->args, name) != NULL || find_own_option(r, name, &offset) ||
                           (r->args->command != NULL && find_field(r, &name) != NULL);
-    enum atl_code code = is_known ? ATL_OK : cli_link_expand_option(r->args, &name, r->arena, r->err);
-    if (code != ATL_OK)
-        return code;
+    if (!is_known)
+        ATL_TRY(cli_link_expand_option(r->args, &name, r->arena, r->err));
     const struct cli_link_option *option = cli_link_find_option(r->args, name);
     return option != NULL ? read_link_option(r, option, inline_value)
                           : read_named_option(r, name, inline_value);
@@ -462,10 +460,9 @@ static enum atl_code no_such_verb(struct reader *r, const char *word)
 static enum atl_code add_fixed_params(struct reader *r)
 {
     const struct cli_shortcut *shortcut = r->args->command->shortcut;
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; shortcut != NULL && i < shortcut->count && code == ATL_OK; i++)
-        code = add_param(r, shortcut->params[i].name, shortcut->params[i].value);
-    return code;
+    for (size_t i = 0; shortcut != NULL && i < shortcut->count; i++)
+        ATL_TRY(add_param(r, shortcut->params[i].name, shortcut->params[i].value));
+    return ATL_OK;
 }
 
 /* All other words belong to the program, except the first "--". */
@@ -611,11 +608,8 @@ enum atl_code cli_args_parse(const struct cli_commands *commands, int argc, cons
                                   .link = {.form = ret_args->link.form, .names = ret_args->link.names}};
     struct reader r = {
         .commands = commands, .arena = arena, .args = ret_args, .err = err, .argv = argv, .argc = argc};
-    for (r.at = 1; r.at < argc; r.at++) {
-        enum atl_code code = read_next(&r, argv[r.at]);
-        if (code != ATL_OK)
-            return code;
-    }
-    enum atl_code code = add_storage(&r);
-    return code == ATL_OK ? check_complete(&r) : code;
+    for (r.at = 1; r.at < argc; r.at++)
+        ATL_TRY(read_next(&r, argv[r.at]));
+    ATL_TRY(add_storage(&r));
+    return check_complete(&r);
 }

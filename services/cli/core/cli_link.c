@@ -225,9 +225,7 @@ enum atl_code cli_link_finish(const struct cli_commands *commands, struct cli_ar
                               struct atl_arena *arena, struct atl_error *err)
 {
     const enum cli_form form = args->link.form;
-    enum atl_code code = check_positionals(args, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_positionals(args, err));
     if (cli_link_flag(args, "verbose", false))
         args->link.form = form == CLI_FORM_STATUS ? CLI_FORM_KEYS : CLI_FORM_VERSIONS;
     if (form == CLI_FORM_FACTORS && cli_args_value(args, "userid") == NULL)

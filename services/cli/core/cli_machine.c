@@ -47,9 +47,7 @@ static enum atl_code add_map(const struct machine_op *op, json_object *map, valu
         return ATL_OK;
     json_object_object_foreach(map, name, entry)
     {
-        const enum atl_code code = add_param(op, name, make_value(op, entry), err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(add_param(op, name, make_value(op, entry), err));
     }
     return ATL_OK;
 }

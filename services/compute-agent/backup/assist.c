@@ -30,13 +30,11 @@ static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backu
 {
     struct atl_task_info *info = atl_arena_new(arena, struct atl_task_info);
     struct atl_task_log_part part = {.start = follow->start, .limit = LINES_MAX};
-    enum atl_code code = atl_task_status(compute->reader, follow->upid, info, err);
-    if (code == ATL_OK && strstr(info->parts.type, "backup") == NULL)
-        code = atl_fail(err, ATL_E_DENIED, "upid", "the task is not part of a backup");
-    if (code == ATL_OK) /* after the status, so that no line is missed */
-        code = atl_task_read_log(compute->reader, follow->upid, arena, &part, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_status(compute->reader, follow->upid, info, err));
+    if (strstr(info->parts.type, "backup") == NULL)
+        return atl_fail(err, ATL_E_DENIED, "upid", "the task is not part of a backup");
+    /* after the status, so that no line is missed */
+    ATL_TRY(atl_task_read_log(compute->reader, follow->upid, arena, &part, err));
     pb_backup_follow_reply_set_line(reply, part.lines, part.count);
     if (info->progress >= 0) {
         pb_backup_follow_reply_set_progress(reply, info->progress);
@@ -136,9 +134,7 @@ static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
     struct atl_retention retention;
     size_t count = 0;
     int fd = dirfd(folder);
-    enum atl_code code = atl_retention_parse(request->retention, &retention, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_retention_parse(request->retention, &retention, err));
     const struct archive *archives = list_archives(folder, request, &arena, &count);
     struct atl_retained *marks = atl_arena_array(&arena, struct atl_retained, count + 1);
     for (size_t i = 0; i < count; i++) {

@@ -103,11 +103,9 @@ static enum atl_code check_config(struct restore_op *op, const struct compute_ct
     const struct atl_line *raw = NULL;
     const size_t raw_count = compute_ct_doc_raw(doc, &raw);
     struct compute_ct_plan plan;
-    enum atl_code code = compute_ct_check_create(op->module, op->request, &op->create,
-                                                 op->replaces ? &op->present : NULL, doc->sections, err);
-    return code == ATL_OK
-               ? compute_ct_compile(doc->now->config, raw, raw_count, &host_info, op->arena, &plan, err)
-               : code;
+    ATL_TRY(compute_ct_check_create(op->module, op->request, &op->create, op->replaces ? &op->present : NULL,
+                                    doc->sections, err));
+    return compute_ct_compile(doc->now->config, raw, raw_count, &host_info, op->arena, &plan, err);
 }
 
 /* The caller may not change these, so the container keeps the present ones. */
@@ -146,9 +144,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     const char **dropped = NULL;
     if (!atl_random_bytes(random, sizeof random))
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
-    enum atl_code code = compute_ct_restore_doc(&restore, op->arena, &doc, &dropped, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_restore_doc(&restore, op->arena, &doc, &dropped, err));
     if (op->replaces && !restore.keeps_raw)
         keep_host_settings(op, &doc);
     Atoll__Lxc__V1__Config *config = op->create.config = doc.now->config;
@@ -157,9 +153,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     op->create.live_restore = given.live_restore && !config->template_;
     if (op->create.live_restore)
         op->create.has_start = op->create.start = true;
-    code = check_config(op, &doc, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_config(op, &doc, err));
     op->spec->notice = atl_arena_array(op->arena, char *, WARNINGS_MAX);
     for (size_t i = 0; i < WARNINGS_MAX && dropped[i] != NULL; i++)
         op->spec->notice[op->spec->n_notice++] = atl_arena_format(
@@ -256,16 +250,13 @@ static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
         return compute_ct_check_allocate(op->module, op->request, &op->create, err);
     if (!op->create.force)
         return compute_guest_fail_exists(&compute_ct_kind, compute->options.node, vmid, "vmid", err);
-    enum atl_code code =
-        compute_check_overwrite(compute, op->request, vmid, given != NULL ? &given->base : NULL,
-                                op->create.start || op->create.live_restore, err);
-    if (code == ATL_OK)
-        code = compute_ct_load_doc(op->module, vmid, op->arena, &op->present, err);
-    if (code == ATL_OK && op->create.pool != NULL)
+    ATL_TRY(compute_check_overwrite(compute, op->request, vmid, given != NULL ? &given->base : NULL,
+                                    op->create.start || op->create.live_restore, err));
+    ATL_TRY(compute_ct_load_doc(op->module, vmid, op->arena, &op->present, err));
+    if (op->create.pool != NULL)
         atl_request_warn(op->request, "pool: an existing container stays in its pool");
-    return code == ATL_OK ? compute_ct_check_replace(&op->present, vmid,
-                                                     compute_ct_refresh_guest(op->module, vmid) != NULL, err)
-                          : code;
+    return compute_ct_check_replace(&op->present, vmid, compute_ct_refresh_guest(op->module, vmid) != NULL,
+                                    err);
 }
 
 void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,

@@ -40,13 +40,13 @@ static enum atl_code build_journal(struct compute_ct_task *worker, struct atl_bu
         return ATL_OK;
     }
     const struct atl_revision written = worker->guest.file.revision;
-    enum atl_code code = compute_guest_read_file(&worker->guest, err);
-    if (code == ATL_OK && !atl_revision_equal(written, worker->guest.file.revision))
+    ATL_TRY(compute_guest_read_file(&worker->guest, err));
+    if (!atl_revision_equal(written, worker->guest.file.revision))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "CT %" PRIu32 " was changed during its restore",
                         worker->vmid);
-    for (size_t i = 0; code == ATL_OK && i < worker->guest.file.size; i++)
+    for (size_t i = 0; i < worker->guest.file.size; i++)
         atl_buf_printf(journal, "%02x", (uint8_t)worker->guest.file.bytes[i]);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code remove_new_container(struct compute_ct_task *worker, char *const *keep,
@@ -63,9 +63,7 @@ enum atl_code compute_ct_step_undo_restore(struct compute_ct_task *worker, char 
                                            struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf previous = {0};
-    enum atl_code code = worker->driver->stop(&worker->host, worker->vmid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker->driver->stop(&worker->host, worker->vmid, err));
     worker->driver->clean(&worker->host, worker->vmid);
     if (strcmp(words[0], "-") == 0)
         return remove_new_container(worker, words + 1, err);
@@ -74,9 +72,9 @@ enum atl_code compute_ct_step_undo_restore(struct compute_ct_task *worker, char 
             return atl_fail(err, ATL_E_INVALID, NULL, "the line 'journal' of the configuration is damaged");
         atl_buf_char(&previous, (char)(atl_hex_value(at[0]) * 16 + atl_hex_value(at[1])));
     }
-    code = compute_guest_write_file(&worker->guest, &previous, err);
+    ATL_TRY(compute_guest_write_file(&worker->guest, &previous, err));
     /* The previous file has a journal too, which removes the new volumes. */
-    return code == ATL_OK ? compute_ct_journal_run(worker, err) : code;
+    return compute_ct_journal_run(worker, err);
 }
 
 /* --- the restore --- */
@@ -86,12 +84,9 @@ static enum atl_code start_container(void *user, struct atl_error *err)
     struct compute_ct_task *worker = user;
     ATL_BUF_AT_EXIT struct atl_buf journal = {0};
     struct atl_error error = {0};
-    enum atl_code code = build_journal(worker, &journal, err);
-    if (code == ATL_OK)
-        code =
-            compute_ct_journal_write(worker, is_new_container(worker) ? "create" : "disk", journal.data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(build_journal(worker, &journal, err));
+    ATL_TRY(
+        compute_ct_journal_write(worker, is_new_container(worker) ? "create" : "disk", journal.data, err));
     compute_crash_at_step(worker->task, "ct-restore-starting");
     atl_task_log(worker->task, "the container starts now; if the restore fails, its changes are lost");
     worker->has_started_early = compute_ct_start_guest(worker, &error) == ATL_OK;

@@ -144,10 +144,8 @@ static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
         if (volume == NULL || volume[0] == '/')
             return atl_fail(err, ATL_E_STATE, NULL,
                             "rootfs is a path of the host, which backups do not include");
-        enum atl_code code =
-            compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(
+            compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err));
         takes_snapshot = takes_snapshot && has_useful_snapshots(op, info);
         count_volume(op, info, i == 0);
         if (info->is_base)
@@ -231,12 +229,11 @@ static enum atl_code pause_container(void *user, bool freeze, struct atl_error *
 static enum atl_code snapshot_volumes(struct compute_ct_task *worker, enum compute_volume_step step,
                                       const char *name, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     const struct compute_ct_slot *slot = compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
-    for (; code == ATL_OK && slot->name != NULL; slot++)
+    for (; slot->name != NULL; slot++)
         if (is_backed_up(slot->name, worker))
-            code = compute_guest_snapshot_volume(&worker->guest, step, *slot->volume, name, err);
-    return code;
+            ATL_TRY(compute_guest_snapshot_volume(&worker->guest, step, *slot->volume, name, err));
+    return ATL_OK;
 }
 
 static enum atl_code read_from_snapshot(struct backup_op *op, struct atl_error *err)
@@ -246,10 +243,7 @@ static enum atl_code read_from_snapshot(struct backup_op *op, struct atl_error *
         Atoll__Lxc__V1__Mount *mount = spec->volume[i]->mount;
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         const char *volume = compute_ct_slot_volume(&op->worker->doc, mount->slot);
-        const enum atl_code code =
-            compute_guest_prepare_volume(&op->worker->guest, volume, op->snapshot, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_prepare_volume(&op->worker->guest, volume, op->snapshot, &info, err));
         mount->source = info->path;
         if (info->grows_outside)
             pb_lxc_mount_set_ro(mount, true);
@@ -302,11 +296,9 @@ static enum atl_code open_scratch_on_storage(struct backup_op *op, struct atl_er
     const Atoll__Storage__V1__CheckReply *status = NULL;
     const char *root = compute_ct_slot_volume(&op->worker->doc, "rootfs");
     uint64_t bytes = 2 * op->size_bytes;
-    enum atl_code code = compute_scratch_find_storage(guest, root, &op->scratch.storage, err);
-    if (code == ATL_OK && op->scratch.storage != NULL)
-        code = compute_guest_check_storage(guest, op->scratch.storage, NULL, &status, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_scratch_find_storage(guest, root, &op->scratch.storage, err));
+    if (op->scratch.storage != NULL)
+        ATL_TRY(compute_guest_check_storage(guest, op->scratch.storage, NULL, &status, err));
     if (status == NULL) {
         compute_scratch_log_root_disk(guest, "rootfs", "the volume is not on a thin storage; set `tmpdir`");
         return compute_scratch_open(&op->scratch, bytes, err);
@@ -339,13 +331,12 @@ static enum atl_code prepare_passes(struct backup_op *op, struct atl_error *err)
     op->transfer.user = op;
     atl_close_ptr(&op->transfer.scratch_fd);
     op->transfer.scratch_fd = -1;
-    enum atl_code code = op->scratch.folder_fd < 0 ? open_scratch(op, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = compute_scratch_create_file(&op->scratch, 0, &op->transfer.scratch_fd, err);
+    if (op->scratch.folder_fd < 0)
+        ATL_TRY(open_scratch(op, err));
+    ATL_TRY(compute_scratch_create_file(&op->scratch, 0, &op->transfer.scratch_fd, err));
     /* A write sets the ctime when it begins. This short freeze waits for the writes that have begun. */
-    if (code == ATL_OK)
-        code = set_frozen(worker, true, err);
-    return code == ATL_OK && !op->was_frozen ? set_frozen(worker, false, err) : code;
+    ATL_TRY(set_frozen(worker, true, err));
+    return !op->was_frozen ? set_frozen(worker, false, err) : ATL_OK;
 }
 
 static enum atl_code read_files(struct backup_op *op, struct atl_error *err)
@@ -353,8 +344,9 @@ static enum atl_code read_files(struct backup_op *op, struct atl_error *err)
     pb_lxc_files_spec_set_settled_before(op->transfer.spec, op->method == READ_SNAPSHOT
                                                                 ? op->settled_before
                                                                 : atl_clock_wall_seconds() - SETTLE_S);
-    enum atl_code code = op->method == READ_TWICE ? prepare_passes(op, err) : ATL_OK;
-    return code == ATL_OK ? compute_ct_transfer_wait(op->worker, &op->transfer, err) : code;
+    if (op->method == READ_TWICE)
+        ATL_TRY(prepare_passes(op, err));
+    return compute_ct_transfer_wait(op->worker, &op->transfer, err);
 }
 
 static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
@@ -410,10 +402,11 @@ enum atl_code compute_ct_step_end_backup(struct compute_ct_task *worker, char *c
         atl_task_warn(worker->task, "%s", error.text);
     if (!is_running && strcmp(words[1], "start") == 0 && compute_ct_start_guest(worker, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot start the container again: %s", error.text);
-    enum atl_code code = has_snapshot ? compute_guest_stop_volume_jobs(&worker->guest, err) : ATL_OK;
-    if (code == ATL_OK && has_snapshot)
-        code = snapshot_volumes(worker, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[0], err);
-    return code == ATL_OK ? compute_ct_journal_write(worker, NULL, NULL, err) : code;
+    if (has_snapshot)
+        ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    if (has_snapshot)
+        ATL_TRY(snapshot_volumes(worker, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[0], err));
+    return compute_ct_journal_write(worker, NULL, NULL, err);
 }
 
 static enum atl_code lock_container(struct backup_op *op, struct atl_error *err)
@@ -445,15 +438,13 @@ enum atl_code compute_ct_task_backup(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     struct backup_op op = {.worker = &worker,
                            .backup = worker.spec->backup,
                            .transfer.scratch_fd = -1,
                            .archive.fd = -1,
                            .scratch = {.guest = &worker.guest, .folder_fd = -1}};
-    code = plan_backup(&op, err);
+    enum atl_code code = plan_backup(&op, err);
     if (code == ATL_OK)
         code = lock_container(&op, err);
     if (code == ATL_OK) {

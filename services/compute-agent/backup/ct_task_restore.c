@@ -62,9 +62,7 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
 {
     const Atoll__Lxc__V1__CreateRequest *create = worker->spec->create;
     const Atoll__Backup__V1__BackupPlace *place = NULL;
-    enum atl_code code = compute_backup_locate(worker->task, create->ostemplate, &worker->arena, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_backup_locate(worker->task, create->ostemplate, &worker->arena, &place, err));
     ATL_CLOSE_AT_EXIT int fd = place->repository == NULL ? open(place->path, O_RDONLY | O_CLOEXEC) : -1;
     if (place->repository == NULL && fd < 0)
         return atl_fail(err, ATL_E_IO, "ostemplate", "cannot read '%s': %s", place->volid, strerror(errno));
@@ -120,9 +118,7 @@ static enum atl_code fit_quotas(struct compute_ct_task *worker, const Atoll__Lxc
             continue;
         const uint64_t wanted_bytes = compute_ct_size_bytes(*slot->size);
         uint64_t bytes = wanted_bytes;
-        const enum atl_code code = compute_guest_fit_quota(&worker->guest, *slot->volume, &bytes, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_fit_quota(&worker->guest, *slot->volume, &bytes, err));
         compute_ct_warn_of_growth(worker, slot->name, wanted_bytes, bytes);
         *slot->size = compute_ct_size_text(bytes, &worker->arena);
     }
@@ -135,19 +131,14 @@ static enum atl_code fill_volumes(struct compute_ct_task *worker, const Atoll__L
 {
     struct compute_ct_doc checked;
     Atoll__Lxc__V1__FilesSpec *spec = NULL;
-    enum atl_code code = read_checked(worker, &checked, err);
-    if (code == ATL_OK)
-        code = read_checked(worker, &worker->doc, err);
-    if (code == ATL_OK)
-        code = compute_ct_create_volumes(worker, err);
-    if (code == ATL_OK && old != NULL)
-        code = keep_unsaved(worker, old, err);
-    if (code == ATL_OK)
-        code = compute_ct_files_spec(worker, is_new_volume, checked.now->config, &spec, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_checked(worker, &checked, err));
+    ATL_TRY(read_checked(worker, &worker->doc, err));
+    ATL_TRY(compute_ct_create_volumes(worker, err));
+    if (old != NULL)
+        ATL_TRY(keep_unsaved(worker, old, err));
+    ATL_TRY(compute_ct_files_spec(worker, is_new_volume, checked.now->config, &spec, err));
     compute_crash_at_step(worker->task, "ct-restore-allocated");
-    code = unpack_backup(worker, checked.now->config, spec, err);
+    enum atl_code code = unpack_backup(worker, checked.now->config, spec, err);
     compute_crash_at_step(worker->task, "ct-restore-unpacked");
     return code == ATL_OK ? fit_quotas(worker, checked.now->config, err) : code;
 }
@@ -168,8 +159,8 @@ static enum atl_code commit_files(struct compute_ct_task *worker, struct atl_err
         atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
         atl_txn_put(&txn, atl_firewall_path(worker->vmid, &worker->arena), firewall, strlen(firewall));
     }
-    enum atl_code code = atl_task_bus(worker->task, &bus, err);
-    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &worker->guest.file.revision, err) : code;
+    ATL_TRY(atl_task_bus(worker->task, &bus, err));
+    return atl_txn_send_wait(bus, &txn, 0, &worker->guest.file.revision, err);
 }
 
 enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err)
@@ -183,8 +174,8 @@ enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_
         return code;
     }
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);
-    code = commit_files(worker, err);
-    return code == ATL_OK ? compute_ct_finish_create(worker, err) : code;
+    ATL_TRY(commit_files(worker, err));
+    return compute_ct_finish_create(worker, err);
 }
 
 /* --- over an existing container --- */
@@ -206,8 +197,8 @@ enum atl_code compute_ct_step_end_restore(struct compute_ct_task *worker, char *
                                           struct atl_error *err)
 {
     unsigned long count = strtoul(*words++, NULL, 10);
-    enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
-    for (; code == ATL_OK && count > 0 && words[0] != NULL && words[1] != NULL; count--, words += 2) {
+    ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    for (; count > 0 && words[0] != NULL && words[1] != NULL; count--, words += 2) {
         struct atl_error error = {0};
         if (compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[1], words[0],
                                           &error) == ATL_OK)
@@ -216,7 +207,7 @@ enum atl_code compute_ct_step_end_restore(struct compute_ct_task *worker, char *
             atl_task_warn(worker->task, "cannot remove the old snapshot '%s' of '%s': %s", words[0], words[1],
                           error.text);
     }
-    return code == ATL_OK ? compute_ct_step_undo_copy(worker, words, err) : code;
+    return compute_ct_step_undo_copy(worker, words, err);
 }
 
 static char *build_last_journal(struct compute_ct_task *worker, const struct compute_ct_doc *old,
@@ -233,15 +224,12 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec
                                       struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_ct_check_replace(&worker.doc, worker.vmid,
-                                        compute_ct_task_is_running(&worker, worker.vmid), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_check_replace(&worker.doc, worker.vmid,
+                                     compute_ct_task_is_running(&worker, worker.vmid), err));
     const char *foreign = list_foreign_volumes(&worker);
-    code = compute_ct_journal_write(&worker, "disk", atl_arena_format(&worker.arena, "undo-copy%s", foreign),
-                                    err);
+    enum atl_code code = compute_ct_journal_write(
+        &worker, "disk", atl_arena_format(&worker.arena, "undo-copy%s", foreign), err);
     const struct compute_ct_doc old = worker.doc;
     const bool restores = worker.spec->create->restore;
     if (code == ATL_OK)

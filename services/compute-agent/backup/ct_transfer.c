@@ -134,13 +134,10 @@ static enum atl_code start_programs(struct transfer_op *op, struct atl_error *er
     const int files_fds[] = {control_end, op->worker->lock_fd,
                              is_live ? transfer->fanotify_fd : transfer->scratch_fd};
     const bool needs_mover = !is_live || transfer->job->place->repository != NULL;
-    enum atl_code code = ATL_OK;
     if (needs_mover)
-        code = start_program(op, &op->mover, "atoll-backup-files", &transfer->job->base,
-                             (struct atl_process_options){.pass = mover_fds + skip, .pass_count = 2 - skip},
-                             err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(start_program(op, &op->mover, "atoll-backup-files", &transfer->job->base,
+                              (struct atl_process_options){.pass = mover_fds + skip, .pass_count = 2 - skip},
+                              err));
     return start_program(
         op, &op->files, "atoll-lxc-files", &transfer->spec->base,
         (struct atl_process_options){.pass = files_fds,
@@ -211,10 +208,9 @@ static enum atl_code handle_message(struct transfer_op *op, const char *text, st
     }
     if (op->transfer->pause == NULL || (!freeze && strcmp(text, "thaw") != 0))
         return ATL_OK;
-    enum atl_code code = op->transfer->pause(op->transfer->user, freeze, err);
-    if (code == ATL_OK)
-        answer_helper(op);
-    return code;
+    ATL_TRY(op->transfer->pause(op->transfer->user, freeze, err));
+    answer_helper(op);
+    return ATL_OK;
 }
 
 /* Only wakes the loop: handling a message may block. */

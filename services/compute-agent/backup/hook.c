@@ -44,11 +44,9 @@ static enum atl_code find_script(struct atl_task *task, const char *script, stru
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     request.volid = atl_arena_strdup(arena, script);
-    enum atl_code code =
-        atl_task_call(task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, arena, &output, err);
-    if (code == ATL_OK)
-        *ret_path = ((const Atoll__Storage__V1__VolumeInfo *)output)->path;
-    return code;
+    ATL_TRY(atl_task_call(task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, arena, &output, err));
+    *ret_path = ((const Atoll__Storage__V1__VolumeInfo *)output)->path;
+    return ATL_OK;
 }
 
 static bool is_hook_variable(const char *entry)
@@ -68,9 +66,7 @@ static enum atl_code run_script(struct atl_task *task, const Atoll__Backup__V1__
     const char *path = "";
     const char *env[VARIABLES_MAX + 1] = {0};
     size_t count = 0;
-    enum atl_code code = find_script(task, request->hook->script, &arena, &path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_script(task, request->hook->script, &arena, &path, err));
     if (access(path, X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, "script", "'%s' is not executable", request->hook->script);
     for (size_t i = 0; i < request->hook->n_environment && count < VARIABLES_MAX; i++)
@@ -82,7 +78,7 @@ static enum atl_code run_script(struct atl_task *task, const Atoll__Backup__V1__
         .argv = argv, .env = env, .capture = OUTPUT_MAX, .timeout = HOOK_TIMEOUT};
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
-    code = atl_process_run(&options, &output, &errors, err);
+    enum atl_code code = atl_process_run(&options, &output, &errors, err);
     compute_log_output(task, "", &output);
     compute_log_output(task, "", &errors);
     return code;

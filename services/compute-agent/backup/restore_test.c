@@ -92,9 +92,8 @@ static enum atl_code call_method(struct test *test, const struct atl_rpc *rpc, c
     const struct atl_call_options options = {.min_revision = test->revision,
                                              .task = atl_task_upid(test->task)};
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(test->task, &bus, err);
-    return code == ATL_OK ? atl_bus_call_wait(bus, rpc, input, &options, &test->arena, ret_output, err)
-                          : code;
+    ATL_TRY(atl_task_bus(test->task, &bus, err));
+    return atl_bus_call_wait(bus, rpc, input, &options, &test->arena, ret_output, err);
 }
 
 static void pause_test(const struct test *test, atl_ns duration)
@@ -108,20 +107,20 @@ static enum atl_code run_task(struct test *test, const struct atl_rpc *rpc, cons
     const ProtobufCMessage *output = NULL;
     struct atl_task_info info = {0};
     bool may_stop = !test->is_cleaning;
-    enum atl_code code = call_method(test, rpc, more, &output, err);
-    while (code == ATL_OK && info.state != ATL_TASK_STOPPED) {
+    ATL_TRY(call_method(test, rpc, more, &output, err));
+    while (info.state != ATL_TASK_STOPPED) {
         atl_assert(output != NULL);
         const char *upid = ((const Atoll__Task__V1__TaskRef *)output)->upid;
         if (may_stop && atl_task_stopped(test->task))
             may_stop = atl_task_stop(test->reader, upid, NULL) != ATL_OK;
         pause_test(test, POLL_PERIOD);
-        code = atl_task_status(test->reader, upid, &info, err);
-        if (code == ATL_OK && info.progress >= 0 && !test->is_cleaning)
+        ATL_TRY(atl_task_status(test->reader, upid, &info, err));
+        if (info.progress >= 0 && !test->is_cleaning)
             atl_task_progress(test->task, info.progress, "%s", info.progress_text);
     }
-    if (code == ATL_OK && strcmp(atl_upid_outcome(info.exit), "error") == 0)
+    if (strcmp(atl_upid_outcome(info.exit), "error") == 0)
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", info.exit);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code read_running(struct test *test, bool *ret_running, struct atl_error *err)
@@ -160,11 +159,8 @@ static enum atl_code read_guest(struct test *test, struct guest_file *guest, str
     size_t count = 0;
     compute_guest_folder(test->methods.kind, atl_task_node(test->task), folder);
     const char *path = atl_arena_format(&test->arena, "%s%" PRIu32 ".conf", folder, test->vmid);
-    enum atl_code code = atl_task_bus(test->task, &guest->bus, err);
-    if (code == ATL_OK)
-        code = atl_store_get_wait(guest->bus, path, &test->arena, &guest->file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(test->task, &guest->bus, err));
+    ATL_TRY(atl_store_get_wait(guest->bus, path, &test->arena, &guest->file, err));
     guest->file.path = path;
     test->revision = guest->file.revision;
     if (atl_guest_decode(test->methods.file, guest->file.bytes, guest->file.size, &test->arena,
@@ -374,18 +370,13 @@ static bool has_guest_agent(const struct test *test, const struct guest_file *gu
 static enum atl_code boot_guest(struct test *test, uint32_t timeout_seconds, struct atl_error *err)
 {
     struct guest_file guest = {0};
-    enum atl_code code = read_guest(test, &guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_guest(test, &guest, err));
     if (strcmp(setting_of(test, &guest, "template"), "1") == 0) {
         atl_task_log(test->task, "the backup is restored; a template cannot start");
         return ATL_OK;
     }
-    code = isolate_guest(test, &guest, err);
-    if (code == ATL_OK)
-        code = run_task(test, test->methods.start, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(isolate_guest(test, &guest, err));
+    ATL_TRY(run_task(test, test->methods.start, NULL, err));
     atl_task_log(test->task, "started the guest without a network");
     return watch_guest(test, has_guest_agent(test, &guest), timeout_seconds, err);
 }

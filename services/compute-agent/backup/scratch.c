@@ -37,11 +37,10 @@ enum atl_code compute_scratch_find_storage(struct compute_guest_task *guest, con
 {
     const Atoll__Storage__V1__CheckReply *status = NULL;
     const char *storage = atl_arena_strndup(guest->arena, volid, strcspn(volid, ":"));
-    const enum atl_code code =
-        volid[0] != '/' ? compute_guest_check_storage(guest, storage, NULL, &status, err) : ATL_OK;
-    if (code == ATL_OK)
-        *ret_storage = status != NULL && (status->thin || has_folders(status)) ? storage : NULL;
-    return code;
+    if (volid[0] != '/')
+        ATL_TRY(compute_guest_check_storage(guest, storage, NULL, &status, err));
+    *ret_storage = status != NULL && (status->thin || has_folders(status)) ? storage : NULL;
+    return ATL_OK;
 }
 
 void compute_scratch_log_root_disk(struct compute_guest_task *guest, const char *name, const char *reason)
@@ -61,19 +60,16 @@ enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t si
     pb_storage_alloc_request_set_format(&request, scratch->prefers_device ? "raw" : NULL);
     request.vmid = guest->vmid;
     request.size_bytes = (size_bytes / MIB + 1) * MIB;
-    enum atl_code code = compute_guest_alloc_volume(guest, &request, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_alloc_volume(guest, &request, &volume, err));
     scratch->path = volume->path;
     if (volume->volid[0] == '\0')
         return ATL_OK;
     scratch->volid = volume->volid;
     scratch->is_device = strcmp(volume->format, "subvol") != 0;
     atl_task_log(guest->task, "the scratch space is the volume '%s'", volume->volid);
-    code = compute_guest_prepare_volume(guest, volume->volid, NULL, &info, err);
-    if (code == ATL_OK)
-        scratch->path = info->path;
-    return code;
+    ATL_TRY(compute_guest_prepare_volume(guest, volume->volid, NULL, &info, err));
+    scratch->path = info->path;
+    return ATL_OK;
 }
 
 bool compute_scratch_fills_storage(struct compute_scratch *scratch)
@@ -164,8 +160,8 @@ static enum atl_code mount_device(struct compute_scratch *scratch, const char *d
 
 static enum atl_code use_device(struct compute_scratch *scratch, const char *device, struct atl_error *err)
 {
-    const enum atl_code code = format_device(device, err);
-    return code == ATL_OK ? mount_device(scratch, device, err) : code;
+    ATL_TRY(format_device(device, err));
+    return mount_device(scratch, device, err);
 }
 
 static enum atl_code use_file(struct compute_scratch *scratch, int file, struct atl_error *err)
@@ -219,13 +215,11 @@ static enum atl_code open_on_server(struct compute_scratch *scratch, uint64_t si
 {
     struct atl_arena *arena = scratch->guest->arena;
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code = enter_folder(scratch, scratch->folder_fd,
-                                      atl_arena_format(arena, ".scratch-%s", scratch->guest->node), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(enter_folder(scratch, scratch->folder_fd,
+                         atl_arena_format(arena, ".scratch-%s", scratch->guest->node), err));
     remove_left_files(scratch->folder_fd);
-    code = compute_scratch_create_file(scratch, size_bytes, &fd, err);
-    return code == ATL_OK ? use_file(scratch, fd, err) : code;
+    ATL_TRY(compute_scratch_create_file(scratch, size_bytes, &fd, err));
+    return use_file(scratch, fd, err);
 }
 
 static enum atl_code open_folder(struct compute_scratch *scratch, struct atl_error *err)
@@ -243,11 +237,12 @@ static enum atl_code open_folder(struct compute_scratch *scratch, struct atl_err
 static enum atl_code open_on_storage(struct compute_scratch *scratch, uint64_t size_bytes,
                                      struct atl_error *err)
 {
-    enum atl_code code = compute_scratch_alloc(scratch, size_bytes, err);
-    if (code == ATL_OK)
-        code = scratch->is_device ? use_volume(scratch, err) : open_folder(scratch, err);
-    return code == ATL_OK && is_on_server(scratch->folder_fd) ? open_on_server(scratch, size_bytes, err)
-                                                              : code;
+    ATL_TRY(compute_scratch_alloc(scratch, size_bytes, err));
+    if (scratch->is_device)
+        ATL_TRY(use_volume(scratch, err));
+    else
+        ATL_TRY(open_folder(scratch, err));
+    return is_on_server(scratch->folder_fd) ? open_on_server(scratch, size_bytes, err) : ATL_OK;
 }
 
 enum atl_code compute_scratch_open(struct compute_scratch *scratch, uint64_t data_bytes,

@@ -82,10 +82,10 @@ static enum atl_code read_info(const struct compute_vm_source *source, struct js
                                 source->format,
                                 source->path,
                                 NULL};
-    enum atl_code code = run_qemu_img(argv, &output, err);
-    if (code == ATL_OK && output.length > 0)
+    ATL_TRY(run_qemu_img(argv, &output, err));
+    if (output.length > 0)
         *ret_info = json_tokener_parse(output.data);
-    return code;
+    return ATL_OK;
 }
 
 static struct json_object *bitmaps_of(struct json_object *info)
@@ -98,9 +98,7 @@ enum atl_code compute_vm_inspect_image(struct compute_vm_task *worker, struct co
                                        struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *info = NULL;
-    enum atl_code code = read_info(source, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_info(source, &info, err));
     source->image->size_bytes = json_object_get_uint64(compute_json_member(info, "virtual-size"));
     if (source->image->size_bytes == 0)
         return atl_fail(err, ATL_E_IO, NULL, "'%s' has no size", source->path);

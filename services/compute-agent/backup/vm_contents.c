@@ -79,10 +79,7 @@ static enum atl_code start_reader(struct contents_op *op, struct atl_error *err)
     struct atl_process_options options = compute_vm_mover_options(&job, arena);
     options.capture = OUTPUT_MAX;
     options.timeout = 25 * ATL_SECOND;
-    enum atl_code code =
-        atl_process_start(op->compute->loop, &options, on_reader_ended, op, &op->process, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_process_start(op->compute->loop, &options, on_reader_ended, op, &op->process, err));
     reader_count++;
     atl_request_on_cancel(op->request, on_cancelled, op);
     return ATL_OK;
@@ -138,10 +135,8 @@ static enum atl_code locate_volume(struct contents_op *op, const char *volid, st
     if (!compute_volume_storage(volid, storage, sizeof storage))
         return atl_fail(err, ATL_E_INVALID, op->field, "'%s' is neither a volume nor an absolute path",
                         volid);
-    enum atl_code code = atl_authorizer_require(op->compute->authorizer, atl_request_principal(op->request),
-                                                storage_path(op, volid), any, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_authorizer_require(op->compute->authorizer, atl_request_principal(op->request),
+                                   storage_path(op, volid), any, err));
     Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
     locate.volid = atl_arena_strdup(atl_request_arena(op->request), volid);
     (void)atl_bus_call(op->compute->bus, &atl_rpc_backup_v1_BackupPlaces_Locate, &locate.base,

@@ -101,10 +101,8 @@ enum atl_code compute_vm_export_find(struct compute_vm_task *worker, struct comp
 enum atl_code compute_vm_export_begin(struct compute_vm_task *worker, struct atl_error *err)
 {
     struct atl_error error = {0};
-    enum atl_code code = compute_vm_export_end(worker, false, err); /* after an unlock by hand */
-    if (code != ATL_OK)
-        return code;
-    code = compute_qmp_start_nbd(worker, compute_vm_socket_path(worker, "nbd.sock"), &error);
+    ATL_TRY(compute_vm_export_end(worker, false, err)); /* after an unlock by hand */
+    enum atl_code code = compute_qmp_start_nbd(worker, compute_vm_socket_path(worker, "nbd.sock"), &error);
     if (code == ATL_OK || strstr(error.text, "already running") != NULL)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
@@ -126,29 +124,22 @@ static enum atl_code add_nodes(struct compute_vm_task *worker, const struct comp
     const char *filter = add_prefix(worker, FILTER, source->node);
     const char *discard = source->disk->drive->discard;
     int fdset = fdset_of(source->disk->name);
-    enum atl_code code = compute_qmp_pass_fd(worker, "add-fd",
-                                             COMPUTE_JSON({"fdset-id", .json = json_object_new_int64(fdset)}),
-                                             source->scratch_fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_pass_fd(worker, "add-fd",
+                                COMPUTE_JSON({"fdset-id", .json = json_object_new_int64(fdset)}),
+                                source->scratch_fd, err));
     const char *file = atl_arena_format(&worker->arena, "/dev/fdset/%d", fdset);
     struct json_object *node =
         COMPUTE_JSON({"driver", .text = "file"}, {"node-name", .text = scratch}, {"filename", .text = file},
                      {"locking", .text = "off"}, {"discard", .text = "unmap"},
                      {"cache", .json = COMPUTE_JSON({"no-flush", .json = json_object_new_boolean(true)})});
-    code = compute_qmp_run(worker, "blockdev-add", node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_run(worker, "blockdev-add", node, err));
     node =
         COMPUTE_JSON({"driver", .text = "copy-before-write"}, {"node-name", .text = filter},
                      {"file", .text = source->node}, {"target", .text = scratch},
                      {"on-cbw-error", .text = "break-snapshot"},
                      {"discard", .text = discard != NULL && strcmp(discard, "on") == 0 ? "unmap" : "ignore"});
-    code = compute_qmp_run(worker, "blockdev-add", node, err);
-    if (code == ATL_OK)
-        code = attach_device(worker, source->device, filter, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_run(worker, "blockdev-add", node, err));
+    ATL_TRY(attach_device(worker, source->device, filter, err));
     node = COMPUTE_JSON({"driver", .text = "snapshot-access"},
                         {"node-name", .text = add_prefix(worker, VIEW, source->node)},
                         {"file", .text = filter}, {"discard", .text = "unmap"});
@@ -175,9 +166,7 @@ static enum atl_code add_bitmaps(struct compute_vm_task *worker, const struct co
     bitmap = COMPUTE_JSON({"node", .text = view}, {"name", .text = CHANGES},
                           {"granularity", .json = json_object_new_int64(COMPUTE_BITMAP_GRANULARITY)},
                           {"disabled", .json = json_object_new_boolean(true)});
-    enum atl_code code = compute_qmp_run(worker, "block-dirty-bitmap-add", bitmap, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_run(worker, "block-dirty-bitmap-add", bitmap, err));
     struct json_object *sources =
         COMPUTE_JSON_LIST(COMPUTE_JSON({"node", .text = source->node}, {"name", .text = old}));
     return compute_qmp_run(
@@ -258,14 +247,14 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
 static enum atl_code bypass_filters(struct compute_vm_task *worker, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *blocks = NULL;
-    enum atl_code code = compute_qmp_query(worker, "query-block", NULL, &blocks, err);
-    for (size_t i = 0; code == ATL_OK && i < compute_json_count(blocks); i++) {
+    ATL_TRY(compute_qmp_query(worker, "query-block", NULL, &blocks, err));
+    for (size_t i = 0; i < compute_json_count(blocks); i++) {
         struct json_object *block = json_object_array_get_idx(blocks, i);
         const char *name = compute_json_text(compute_json_member(block, "inserted"), "node-name");
         if (has_prefix(name, FILTER))
-            code = attach_device(worker, device_path(worker, block), name + strlen(FILTER), err);
+            ATL_TRY(attach_device(worker, device_path(worker, block), name + strlen(FILTER), err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static bool has_scratch(struct json_object *nodes)
@@ -281,12 +270,10 @@ static enum atl_code restore_graph(struct compute_vm_task *worker, struct json_o
 {
     enum compute_state state = COMPUTE_STOPPED;
     uint32_t vmid = worker->spec->vmid;
-    enum atl_code code = worker->driver->state(worker->hypervisor, vmid, &state, err);
-    if (code == ATL_OK && state == COMPUTE_RUNNING)
-        code = worker->driver->suspend(worker->hypervisor, vmid, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_qmp_remove_nodes(worker, nodes, VIEW, err);
+    ATL_TRY(worker->driver->state(worker->hypervisor, vmid, &state, err));
+    if (state == COMPUTE_RUNNING)
+        ATL_TRY(worker->driver->suspend(worker->hypervisor, vmid, err));
+    enum atl_code code = compute_qmp_remove_nodes(worker, nodes, VIEW, err);
     compute_crash_at_step(worker->task, "vm-backup-removing");
     if (code == ATL_OK)
         code = bypass_filters(worker, err);
@@ -328,14 +315,11 @@ static void remove_bitmaps(struct compute_vm_task *worker, struct json_object *n
 enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_complete, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
-    enum atl_code code = remove_exports(worker, err);
-    if (code == ATL_OK)
-        code = compute_qmp_list_nodes(worker, &nodes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(remove_exports(worker, err));
+    ATL_TRY(compute_qmp_list_nodes(worker, &nodes, err));
     if (has_scratch(nodes))
-        code = restore_graph(worker, nodes, err);
-    for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++)
+        ATL_TRY(restore_graph(worker, nodes, err));
+    for (size_t i = 0; i < compute_json_count(nodes); i++)
         remove_bitmaps(worker, json_object_array_get_idx(nodes, i), is_complete);
-    return code;
+    return ATL_OK;
 }

@@ -53,10 +53,9 @@ static enum atl_code add_volume(struct compute_vm_task *worker, const struct com
     (void)compute_drive_is_new(item->drive, &fresh);
     fresh.size_bytes = size_bytes;
     item->drive->format = atl_arena_strdup(&worker->arena, "qcow2");
-    enum atl_code code = compute_vm_alloc_drive(worker, item, &fresh, created, err);
-    if (code == ATL_OK)
-        code = compute_guest_prepare_volume(&worker->guest, item->drive->file, NULL, &info, err);
-    return code == ATL_OK ? compute_vm_remove_preallocation(worker, info, err) : code;
+    ATL_TRY(compute_vm_alloc_drive(worker, item, &fresh, created, err));
+    ATL_TRY(compute_guest_prepare_volume(&worker->guest, item->drive->file, NULL, &info, err));
+    return compute_vm_remove_preallocation(worker, info, err);
 }
 
 enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
@@ -84,19 +83,17 @@ enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
     }
     if (request.n_volid == 0)
         return ATL_OK;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_ImportSources_LocateDisks,
-                                       &request.base, 0, &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_ImportSources_LocateDisks, &request.base, 0,
+                          &worker->arena, &output, err));
     *import = (struct compute_vm_live_import){.job = (const void *)output, .drives = ""};
     if (import->job->n_files != request.n_volid)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "storage-agent did not describe all disks");
-    for (size_t i = 0; code == ATL_OK && i < request.n_volid; i++) {
+    for (size_t i = 0; i < request.n_volid; i++) {
         import->job->files[i]->name = atl_arena_format(&worker->arena, "drive-%s", drives[i].name);
         import->drives = compute_list_add(import->drives, drives[i].name, &worker->arena);
-        code = add_volume(worker, &drives[i], import->job->files[i]->size_bytes, created, err);
+        ATL_TRY(add_volume(worker, &drives[i], import->job->files[i]->size_bytes, created, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- the server --- */
@@ -133,9 +130,7 @@ static enum atl_code start_server(struct server *server, const Atoll__Storage__V
 {
     struct compute_vm_task *worker = server->worker;
     ATL_CLOSE_AT_EXIT int listener = -1;
-    const enum atl_code code = compute_vm_offer_socket(worker, &listener, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_offer_socket(worker, &listener, err));
     if (pipe2(server->control, O_CLOEXEC) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create a pipe: %s", strerror(errno));
     struct atl_process_options options =

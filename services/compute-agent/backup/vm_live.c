@@ -63,8 +63,8 @@ static enum atl_code pull_disk(const struct compute_vm_live *live, const struct 
     double done = 0;
     compute_disk_target(worker->file.main->config, drive->bus, drive->index, target);
     atl_task_log(worker->task, "%s: copying from %s", drive->name, live->source);
-    enum atl_code code =
-        driver->pull(worker->hypervisor, worker->spec->vmid, target, live->limit_bytes_s, err);
+    ATL_TRY(driver->pull(worker->hypervisor, worker->spec->vmid, target, live->limit_bytes_s, err));
+    enum atl_code code = ATL_OK;
     while (code == ATL_OK) {
         compute_crash_at_step(worker->task, "vm-restore-pulling");
         atl_task_progress(worker->task, done, "%s: copying from %s", drive->name, live->source);
@@ -85,12 +85,10 @@ static enum atl_code check_detached(const struct compute_vm_live *live, const ch
     struct compute_vm_task *worker = live->worker;
     for (atl_ns end = atl_clock_monotonic() + 30 * ATL_SECOND; atl_clock_monotonic() < end;) {
         ATL_FREE_AT_EXIT char *xml = NULL;
-        enum atl_code code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
-        if (code != ATL_OK || !compute_domain_names_path(xml, socket_path))
-            return code;
-        code = live->step(live->user, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err));
+        if (!compute_domain_names_path(xml, socket_path))
+            return ATL_OK;
+        ATL_TRY(live->step(live->user, err));
     }
     return atl_fail(err, ATL_E_IO, NULL, "QEMU could not copy a disk; check the free space of its storage");
 }
@@ -99,11 +97,11 @@ static enum atl_code check_detached(const struct compute_vm_live *live, const ch
 static enum atl_code flush_disks(struct compute_vm_task *worker, struct atl_error *err)
 {
     enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state != COMPUTE_RUNNING)
-        return code;
-    code = worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
-    return code == ATL_OK ? worker->driver->resume(worker->hypervisor, worker->spec->vmid, err) : code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state != COMPUTE_RUNNING)
+        return ATL_OK;
+    ATL_TRY(worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err));
+    return worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
 }
 
 enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct atl_error *err)
@@ -125,12 +123,10 @@ enum atl_code compute_vm_live_fill(const struct compute_vm_live *live, struct at
 {
     struct compute_vm_task *worker = live->worker;
     size_t count = 0;
-    enum atl_code code = ATL_OK;
     const struct compute_drive *list = compute_drives(worker->file.main->config, &worker->arena, &count);
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
+    for (size_t i = 0; i < count; i++)
         if (compute_list_has(live->drives, list[i].name))
-            code = pull_disk(live, &list[i], err);
-    if (code == ATL_OK)
-        code = check_detached(live, compute_vm_socket_path(worker, "nbd-out.sock"), err);
-    return code == ATL_OK ? flush_disks(worker, err) : code;
+            ATL_TRY(pull_disk(live, &list[i], err));
+    ATL_TRY(check_detached(live, compute_vm_socket_path(worker, "nbd-out.sock"), err));
+    return flush_disks(worker, err);
 }

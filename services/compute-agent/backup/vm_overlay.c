@@ -76,10 +76,8 @@ enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker, struct c
         !place_on_storage(worker, volume->name, size_bytes + size_bytes / 256 + TABLES_BYTES, &scratch);
     volume->path = overlay->is_on_root_disk ? ROOT_FOLDER : scratch.path;
     overlay->is_file = overlay->is_on_root_disk || !scratch.is_device;
-    const enum atl_code code =
-        overlay->is_file ? create_file(worker, volume->path, &volume->path, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (overlay->is_file)
+        ATL_TRY(create_file(worker, volume->path, &volume->path, err));
     ATL_CLOSE_AT_EXIT int direct = open(volume->path, O_RDONLY | O_DIRECT | O_CLOEXEC);
     volume->format = "qcow2";
     volume->no_direct = direct < 0;
@@ -133,9 +131,7 @@ static enum atl_code zero_volume(const struct compute_vm_live *live, const struc
     for (uint64_t at = 0; is_good && at < size_bytes; at += ZERO_STEP_BYTES) {
         atl_task_progress(live->worker->task, (double)at / (double)size_bytes, "%s: zeroing",
                           overlay->image.name);
-        const enum atl_code code = step_guest(live, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(step_guest(live, err));
         is_good = zero_range(fd, at, size_bytes - at < ZERO_STEP_BYTES ? size_bytes : at + ZERO_STEP_BYTES);
     }
     if (!is_good || fsync(fd) != 0)
@@ -148,27 +144,24 @@ static enum atl_code restore_volumes(const struct compute_vm_live *live,
                                      const Atoll__Backup__V1__BackupPlace *place, struct atl_error *err)
 {
     COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover;
-    enum atl_code code = ATL_OK;
     compute_vm_mover_init(&mover, live->worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, live->limit_bytes_s / 1024);
-    for (size_t i = 0; code == ATL_OK && i < live->overlay_count; i++) {
+    for (size_t i = 0; i < live->overlay_count; i++) {
         const struct compute_vm_overlay *overlay = &live->overlays[i];
-        code = overlay->scratch_storage == NULL ? zero_volume(live, overlay, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (overlay->scratch_storage == NULL)
+            ATL_TRY(zero_volume(live, overlay, err));
         atl_task_log(live->worker->task, "%s: copying from %s", overlay->image.name, live->source);
-        code = compute_vm_mover_open_image(
+        ATL_TRY(compute_vm_mover_open_image(
             &mover, compute_vm_mover_add_disk(&mover, overlay->image.name, overlay->backup_bytes),
-            overlay->info->path, overlay->info->format, err);
+            overlay->info->path, overlay->info->format, err));
     }
-    if (code == ATL_OK && live->overlay_count > 0)
-        code = compute_vm_mover_start(&mover, err);
-    while (code == ATL_OK && mover.main.process != NULL) {
-        code = step_guest(live, err);
-        if (code == ATL_OK)
-            code = compute_vm_mover_step(&mover, err);
+    if (live->overlay_count > 0)
+        ATL_TRY(compute_vm_mover_start(&mover, err));
+    while (mover.main.process != NULL) {
+        ATL_TRY(step_guest(live, err));
+        ATL_TRY(compute_vm_mover_step(&mover, err));
     }
-    return code == ATL_OK ? compute_vm_mover_close_images(&mover, err) : code;
+    return compute_vm_mover_close_images(&mover, err);
 }
 
 static enum atl_code switch_disk(const struct compute_vm_live *live, const struct compute_vm_overlay *overlay,
@@ -209,8 +202,8 @@ enum atl_code compute_vm_leave_overlays(const struct compute_vm_live *live,
     for (size_t i = 0; i < live->overlay_count; i++)
         if (live->overlays[i].is_file) /* QEMU has it open; now no power cut can leave it */
             (void)unlink(live->overlays[i].image.path);
-    enum atl_code code = restore_volumes(live, place, err);
-    for (size_t i = 0; code == ATL_OK && i < live->overlay_count; i++)
-        code = switch_disk(live, &live->overlays[i], err);
-    return code;
+    ATL_TRY(restore_volumes(live, place, err));
+    for (size_t i = 0; i < live->overlay_count; i++)
+        ATL_TRY(switch_disk(live, &live->overlays[i], err));
+    return ATL_OK;
 }

@@ -7,10 +7,10 @@
 static enum atl_code step_server(void *user, struct atl_error *err)
 {
     struct compute_vm_mover *mover = user;
-    enum atl_code code = compute_vm_mover_step(mover, err);
-    if (code == ATL_OK && mover->main.process == NULL)
+    ATL_TRY(compute_vm_mover_step(mover, err));
+    if (mover->main.process == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the server of the backup has exited");
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
@@ -28,11 +28,9 @@ enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
     int listener = -1;
     atl_task_log(worker->task, "the VM starts now; if the restore fails, the guest's changes are lost");
     mover->job->action = atl_arena_strdup(&worker->arena, "serve");
-    enum atl_code code = compute_vm_offer_socket(worker, &listener, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_offer_socket(worker, &listener, err));
     pb_backup_image_job_set_listener(mover->job, compute_vm_mover_pass(mover, listener));
-    code = compute_vm_mover_start(mover, err);
+    enum atl_code code = compute_vm_mover_start(mover, err);
     while (code == ATL_OK && !mover->is_ready)
         code = step_server(mover, err);
     if (code == ATL_OK)

@@ -64,16 +64,13 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
         return check_allocate(op, err);
     if (!op->in->force)
         return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
-    enum atl_code code = compute_check_overwrite(compute, op->request, vmid,
-                                                 op->in->config != NULL ? &op->in->config->base : NULL,
-                                                 op->in->start || op->in->live_restore, err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code == ATL_OK)
-        op->present = file.main->config;
-    return code;
+    ATL_TRY(compute_check_overwrite(compute, op->request, vmid,
+                                    op->in->config != NULL ? &op->in->config->base : NULL,
+                                    op->in->start || op->in->live_restore, err));
+    ATL_TRY(compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
+    op->present = file.main->config;
+    return ATL_OK;
 }
 
 /* The caller may not change these, so the guest keeps the present ones. */
@@ -109,12 +106,10 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
     Atoll__Qemu__V1__CreateRequest whole = *op->in;
     whole.config = op->plan.config;
     keep_host_settings(op);
-    enum atl_code code =
-        compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config, err);
-    if (code == ATL_OK && op->present == NULL)
-        code = compute_vm_check_create_permission(op->qemu, op->request, &whole, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config,
+                                               err));
+    if (op->present == NULL)
+        ATL_TRY(compute_vm_check_create_permission(op->qemu, op->request, &whole, err));
     (void)!compute_config_check(whole.config, &op->errors); /* errors are counted below */
     compute_request_check(whole.config, NULL, whole.vmid, &op->errors);
     if (op->errors.count > 0)

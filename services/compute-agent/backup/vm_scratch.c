@@ -46,14 +46,13 @@ static enum atl_code choose_place(struct compute_vm_task *worker, struct compute
                                           (size_t)(strrchr(source->path, '/') - source->path));
         return ATL_OK;
     }
-    const enum atl_code code =
-        is_paused ? ATL_OK
-                  : compute_scratch_find_storage(&worker->guest, source->disk->volid, &scratch->storage, err);
-    if (code == ATL_OK && scratch->storage == NULL)
+    if (!is_paused)
+        ATL_TRY(compute_scratch_find_storage(&worker->guest, source->disk->volid, &scratch->storage, err));
+    if (scratch->storage == NULL)
         compute_scratch_log_root_disk(&worker->guest, source->disk->name,
                                       is_paused ? "the VM is paused and writes nothing"
                                                 : "the disk is not on a thin storage; set `fleecing`");
-    return code;
+    return ATL_OK;
 }
 
 /* The later sources on the same storage share the space of the first. */
@@ -78,19 +77,17 @@ enum atl_code compute_vm_open_scratch(struct compute_vm_task *worker, struct com
                                       size_t count, bool is_paused, struct atl_error *err)
 {
     const struct compute_vm_source *end = sources + count;
-    enum atl_code code = ATL_OK;
-    for (struct compute_vm_source *at = sources; code == ATL_OK && at < end; at++)
+    for (struct compute_vm_source *at = sources; at < end; at++)
         if (at->disk->drive != NULL && !at->disk->drive->ro)
-            code = choose_place(worker, at, is_paused, err);
-    for (struct compute_vm_source *at = sources; code == ATL_OK && at < end; at++) {
+            ATL_TRY(choose_place(worker, at, is_paused, err));
+    for (struct compute_vm_source *at = sources; at < end; at++) {
         if (at->scratch == NULL)
             continue;
         if (at->scratch->folder_fd < 0)
-            code = open_space(worker, at, end, err);
-        if (code == ATL_OK)
-            code = compute_scratch_create_file(at->scratch, at->image->size_bytes, &at->scratch_fd, err);
+            ATL_TRY(open_space(worker, at, end, err));
+        ATL_TRY(compute_scratch_create_file(at->scratch, at->image->size_bytes, &at->scratch_fd, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_check_scratch(const struct compute_vm_source *source, struct atl_error *err)

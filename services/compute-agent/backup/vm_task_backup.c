@@ -109,12 +109,10 @@ static enum atl_code collect_contents(struct backup *backup, struct atl_error *e
 static enum atl_code prepare_exports(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_task *worker = backup->worker;
-    enum atl_code code = compute_vm_export_begin(worker, err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
+    ATL_TRY(compute_vm_export_begin(worker, err));
+    for (size_t i = 0; i < backup->source_count; i++)
         if (backup->sources[i].disk->drive != NULL)
-            code = compute_vm_export_find(worker, &backup->sources[i], err);
-    if (code != ATL_OK)
-        return code;
+            ATL_TRY(compute_vm_export_find(worker, &backup->sources[i], err));
     return compute_vm_open_scratch(worker, backup->sources, backup->source_count, !was_running(worker), err);
 }
 
@@ -122,11 +120,8 @@ static enum atl_code copy_firmware(struct backup *backup, const struct compute_v
                                    struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
-    enum atl_code code = prepare_source(backup->worker, source, err);
-    if (code == ATL_OK)
-        code = atl_fs_read(source->path, FIRMWARE_MAX, NULL, &content, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(prepare_source(backup->worker, source, err));
+    ATL_TRY(atl_fs_read(source->path, FIRMWARE_MAX, NULL, &content, err));
     ATL_CLOSE_AT_EXIT int fd = memfd_create(source->disk->name, MFD_CLOEXEC);
     source->image->size_bytes = compute_backup_firmware_size(source->disk->name, content.length);
     if (fd < 0 || !atl_write_all(fd, content.data, content.length) ||
@@ -151,35 +146,33 @@ static enum atl_code hold_guest(const struct backup *backup, struct atl_error *e
 
 static enum atl_code release_guest(const struct backup *backup, struct atl_error *err)
 {
-    enum atl_code code = compute_vm_thaw(backup->worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_write_note(backup->worker, "frozen", "", err);
-    return code == ATL_OK ? compute_vm_write_note(backup->worker, "restart", "", err) : code;
+    ATL_TRY(compute_vm_thaw(backup->worker, err));
+    ATL_TRY(compute_vm_write_note(backup->worker, "frozen", "", err));
+    return compute_vm_write_note(backup->worker, "restart", "", err);
 }
 
 static enum atl_code capture_running(struct backup *backup, struct atl_error *err)
 {
     bool is_snapshot = has_mode(backup, "snapshot"); /* then no script runs while the guest is paused */
-    enum atl_code code = prepare_exports(backup, err);
-    if (code == ATL_OK)
-        code = hold_guest(backup, err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++) {
+    ATL_TRY(prepare_exports(backup, err));
+    ATL_TRY(hold_guest(backup, err));
+    for (size_t i = 0; i < backup->source_count; i++) {
         struct compute_vm_source *source = &backup->sources[i];
-        code = source->node != NULL ? compute_vm_export_add(backup->worker, source, err)
-                                    : copy_firmware(backup, source, err);
+        if (source->node != NULL)
+            ATL_TRY(compute_vm_export_add(backup->worker, source, err));
+        else
+            ATL_TRY(copy_firmware(backup, source, err));
     }
-    if (code == ATL_OK && !is_snapshot)
-        code = run_hook(backup, "pre-restart", err);
-    if (code == ATL_OK)
-        code = release_guest(backup, err);
-    if (code == ATL_OK && is_snapshot)
-        code = run_hook(backup, "pre-restart", err);
-    if (code == ATL_OK)
-        code = run_hook(backup, "post-restart", err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
+    if (!is_snapshot)
+        ATL_TRY(run_hook(backup, "pre-restart", err));
+    ATL_TRY(release_guest(backup, err));
+    if (is_snapshot)
+        ATL_TRY(run_hook(backup, "pre-restart", err));
+    ATL_TRY(run_hook(backup, "post-restart", err));
+    for (size_t i = 0; i < backup->source_count; i++)
         if (backup->sources[i].node != NULL)
-            code = compute_vm_export_connect(&backup->mover, &backup->sources[i], err);
-    return code;
+            ATL_TRY(compute_vm_export_connect(&backup->mover, &backup->sources[i], err));
+    return ATL_OK;
 }
 
 static enum atl_code open_stopped(struct backup *backup, struct compute_vm_source *source,
@@ -188,24 +181,21 @@ static enum atl_code open_stopped(struct backup *backup, struct compute_vm_sourc
     const bool is_raw = strcmp(source->format, "raw") == 0;
     if (is_raw && strcmp(source->disk->name, "tpmstate0") == 0)
         return copy_firmware(backup, source, err);
-    enum atl_code code = prepare_source(backup->worker, source, err);
-    if (code == ATL_OK && !is_raw)
-        code = compute_vm_inspect_image(backup->worker, source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(prepare_source(backup->worker, source, err));
+    if (!is_raw)
+        ATL_TRY(compute_vm_inspect_image(backup->worker, source, err));
     return compute_vm_mover_open_image(&backup->mover, source->image, source->path, source->format, err);
 }
 
 static enum atl_code capture_stopped(struct backup *backup, struct atl_error *err)
 {
-    enum atl_code code = run_hook(backup, "pre-restart", err);
-    if (code == ATL_OK && backup->has_shut_down) /* a simulated guest */
-        code = backup->worker->driver->resume(backup->worker->hypervisor, backup->worker->spec->vmid, err);
-    if (code == ATL_OK)
-        code = run_hook(backup, "post-restart", err);
-    for (size_t i = 0; code == ATL_OK && i < backup->source_count; i++)
-        code = open_stopped(backup, &backup->sources[i], err);
-    return code;
+    ATL_TRY(run_hook(backup, "pre-restart", err));
+    if (backup->has_shut_down) /* a simulated guest */
+        ATL_TRY(backup->worker->driver->resume(backup->worker->hypervisor, backup->worker->spec->vmid, err));
+    ATL_TRY(run_hook(backup, "post-restart", err));
+    for (size_t i = 0; i < backup->source_count; i++)
+        ATL_TRY(open_stopped(backup, &backup->sources[i], err));
+    return ATL_OK;
 }
 
 /* Mode stop: the guest starts again at once, paused, and boots as soon as the exports exist. */
@@ -214,11 +204,9 @@ static enum atl_code restart_paused(struct backup *backup, struct atl_error *err
     struct compute_vm_task *worker = backup->worker;
     int64_t minutes =
         backup->spec->has_stopwait_minutes ? backup->spec->stopwait_minutes : DEFAULT_STOPWAIT_MINUTES;
-    enum atl_code code = compute_vm_write_note(worker, "restart", "1", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_write_note(worker, "restart", "1", err));
     atl_task_progress(worker->task, 0, COMPUTE_BACKUP_SHUTDOWN_TEXT);
-    code = compute_vm_shut_down(worker, minutes * 60, err);
+    enum atl_code code = compute_vm_shut_down(worker, minutes * 60, err);
     atl_task_progress(worker->task, 0, "opening the disks");
     if (code != ATL_OK)
         return code;
@@ -235,9 +223,7 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_task *worker = backup->worker;
     const Atoll__Backup__V1__GuestBackup *spec = backup->spec;
-    enum atl_code code = compute_backup_plan(worker->task, spec, "qemu", &worker->arena, &backup->place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_backup_plan(worker->task, spec, "qemu", &worker->arena, &backup->place, err));
     compute_vm_mover_init(&backup->mover, worker, "backup", backup->place);
     Atoll__Backup__V1__ImageJob *job = backup->mover.job;
     pb_backup_image_job_set_limit_kib_s(job, spec->bwlimit);
@@ -250,7 +236,7 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
     if (backup->place->repository != NULL)
         return ATL_OK;
     compute_backup_log_archive(worker->task, backup->place);
-    code = compute_archive_open(worker->task, backup->place->path, &backup->archive, err);
+    enum atl_code code = compute_archive_open(worker->task, backup->place->path, &backup->archive, err);
     int fd = code == ATL_OK ? fcntl(backup->archive.fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (fd >= 0)
         (void)compute_vm_mover_pass(&backup->mover, fd); /* the first descriptor */
@@ -262,7 +248,8 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
 static enum atl_code transfer(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_mover *mover = &backup->mover;
-    enum atl_code code = compute_vm_mover_start(mover, err);
+    ATL_TRY(compute_vm_mover_start(mover, err));
+    enum atl_code code = ATL_OK;
     while (code == ATL_OK && mover->main.process != NULL) {
         code = compute_vm_mover_step(mover, err);
         for (size_t i = 0; code == ATL_OK && mover->main.process != NULL && i < backup->source_count; i++)
@@ -281,21 +268,17 @@ static enum atl_code back_up(struct compute_op *op, struct atl_error *err)
     struct compute_vm_task *worker = op->worker;
     ATL_CLEANUP(backup_done)
     struct backup backup = {.worker = worker, .spec = worker->spec->backup, .archive = {.fd = -1}};
-    enum atl_code code = open_target(&backup, err);
-    if (code == ATL_OK)
-        code = run_hook(&backup, "pre-stop", err);
-    if (code == ATL_OK && has_mode(&backup, "stop") && was_running(worker))
-        code = restart_paused(&backup, err);
-    if (code == ATL_OK)
-        code = collect_contents(&backup, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_target(&backup, err));
+    ATL_TRY(run_hook(&backup, "pre-stop", err));
+    if (has_mode(&backup, "stop") && was_running(worker))
+        ATL_TRY(restart_paused(&backup, err));
+    ATL_TRY(collect_contents(&backup, err));
     backup.is_live = worker->driver->volumes != NULL && compute_vm_is_active(worker);
-    code = backup.is_live ? capture_running(&backup, err) : capture_stopped(&backup, err);
-    if (code == ATL_OK)
-        code = transfer(&backup, err);
-    if (code != ATL_OK)
-        return code;
+    if (backup.is_live)
+        ATL_TRY(capture_running(&backup, err));
+    else
+        ATL_TRY(capture_stopped(&backup, err));
+    ATL_TRY(transfer(&backup, err));
     for (const struct compute_vm_source *at = backup.sources; at < backup.sources + backup.source_count; at++)
         if (!backup.is_live && at->stem != NULL && strcmp(at->format, "qcow2") == 0)
             compute_vm_renew_bitmap(worker, at);
@@ -327,10 +310,9 @@ static enum atl_code settle_guest(struct compute_vm_task *worker, struct atl_err
 
 static enum atl_code settle_backup(struct compute_op *op, struct atl_error *err)
 {
-    const enum atl_code code = settle_guest(op->worker, err);
-    if (code == ATL_OK)
-        compute_vm_free_scratch(op->worker);
-    return code;
+    ATL_TRY(settle_guest(op->worker, err));
+    compute_vm_free_scratch(op->worker);
+    return ATL_OK;
 }
 
 static enum atl_code check_backup(struct compute_op *op, struct atl_error *err)
@@ -347,9 +329,7 @@ enum atl_code compute_vm_task_backup(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
     const struct compute_operation operation = {
         .name = "backup", .lock = "backup", .check = check_backup, .work = back_up, .settle = settle_backup};
     return compute_vm_operate(&worker, &operation, err);

@@ -75,11 +75,8 @@ static enum atl_code create_volume(struct compute_vm_task *worker,
     request.size_bytes = restored->size_bytes;
     pb_storage_alloc_request_set_purpose(&request, "images");
     pb_storage_alloc_request_set_may_be_dirty(&request, may_be_dirty);
-    enum atl_code code = compute_vm_alloc_volume(worker, &request, 0, &volid, err);
-    if (code == ATL_OK)
-        code = compute_guest_prepare_volume(&worker->guest, volid, NULL, ret_info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_alloc_volume(worker, &request, 0, &volid, err));
+    ATL_TRY(compute_guest_prepare_volume(&worker->guest, volid, NULL, ret_info, err));
     atl_task_log(worker->task, "%s: restoring to '%s'", disk->name, volid);
     compute_disk_set_volume(disk, volid, &worker->arena);
     compute_size_format((*ret_info)->size_bytes, size, sizeof size);
@@ -95,11 +92,9 @@ static enum atl_code add_overlay(struct compute_vm_task *worker,
     (void)atl_copy(overlay->image.name, sizeof overlay->image.name,
                    restored->drive); /* a drive's name fits */
     overlay->backup_bytes = restored->size_bytes;
-    enum atl_code code =
-        compute_scratch_find_storage(&worker->guest, restored->storage, &overlay->scratch_storage, err);
-    if (code == ATL_OK)
-        code = create_volume(worker, restored, NULL, overlay->scratch_storage == NULL, &overlay->info, err);
-    return code == ATL_OK ? compute_vm_create_overlay(worker, overlay, err) : code;
+    ATL_TRY(compute_scratch_find_storage(&worker->guest, restored->storage, &overlay->scratch_storage, err));
+    ATL_TRY(create_volume(worker, restored, NULL, overlay->scratch_storage == NULL, &overlay->info, err));
+    return compute_vm_create_overlay(worker, overlay, err);
 }
 
 /* live: NULL, or the drives that get their data after the start. */
@@ -119,9 +114,7 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
         return add_overlay(worker, restored, &live->overlays[live->overlay_count++], err);
     if (!is_pulled)
         format = compute_vm_offered_format(worker, restored->storage, restored->format);
-    const enum atl_code code = create_volume(worker, restored, format, false, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(create_volume(worker, restored, format, false, &info, err));
     if (!is_pulled)
         return compute_vm_mover_open_image(mover, image, info->path, info->format, err);
     live->names = compute_list_add(live->names, disk->name, &worker->arena);
@@ -130,7 +123,8 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
 
 static enum atl_code fill_volumes(struct compute_vm_mover *mover, struct atl_error *err)
 {
-    enum atl_code code = compute_vm_mover_start(mover, err);
+    ATL_TRY(compute_vm_mover_start(mover, err));
+    enum atl_code code = ATL_OK;
     while (code == ATL_OK && mover->main.process != NULL) {
         code = compute_vm_mover_step(mover, err);
         compute_crash_at_step(mover->worker->task, "vm-restore-moving");
@@ -202,10 +196,10 @@ static enum atl_code write_durable_note(struct compute_vm_task *worker, const ch
                                         struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = open(atl_task_state_dir(worker->task), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum atl_code code = compute_vm_write_note(worker, name, text, err);
-    if (code == ATL_OK && (fd < 0 || syncfs(fd) != 0))
+    ATL_TRY(compute_vm_write_note(worker, name, text, err));
+    if (fd < 0 || syncfs(fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot save the state of the task: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* --- old snapshots --- */
@@ -216,17 +210,13 @@ static enum atl_code delete_snapshot(struct compute_vm_task *worker, const struc
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     const char *node = NULL;
-    enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     if (disk->role != COMPUTE_DISK_DATA || info->snapshots == NULL ||
         strcmp(info->snapshots, "internal") != 0 || worker->driver->qmp == NULL ||
         !compute_vm_is_active(worker))
         return compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, disk->volid,
                                              name, err);
-    code = compute_qmp_find_node(worker, disk->name, &node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_find_node(worker, disk->name, &node, err));
     return compute_qmp_run(worker, "blockdev-snapshot-delete-internal-sync",
                            COMPUTE_JSON({"device", .text = node}, {"name", .text = name}), err);
 }
@@ -279,19 +269,15 @@ static enum atl_code restore_running(struct compute_vm_mover *mover,
     struct compute_vm_task *worker = mover->worker;
     ATL_BUF_AT_EXIT struct atl_buf previous = {0};
     compute_file_write(&worker->file, &previous);
-    enum atl_code code = write_durable_note(worker, "previous", previous.data, err);
-    if (code == ATL_OK)
-        code = replace_config(worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_restore_live(mover, drives, err);
-    return code == ATL_OK ? write_durable_note(worker, "complete", "1", err) : code;
+    ATL_TRY(write_durable_note(worker, "previous", previous.data, err));
+    ATL_TRY(replace_config(worker, err));
+    ATL_TRY(compute_vm_restore_live(mover, drives, err));
+    return write_durable_note(worker, "complete", "1", err);
 }
 
 static enum atl_code restore_stopped(struct compute_vm_mover *mover, struct atl_error *err)
 {
-    enum atl_code code = fill_volumes(mover, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fill_volumes(mover, err));
     make_base_volumes(mover->worker);
     compute_crash_at_step(mover->worker->task, "vm-restore-filled");
     return replace_config(mover->worker, err);
@@ -304,9 +290,7 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
     const Atoll__Backup__V1__BackupPlace *place = NULL;
     COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover = {0};
     struct compute_vm_created_volumes created = {0}; /* the operation frees them after a failure */
-    enum atl_code code = compute_backup_locate(worker->task, restore->archive, &worker->arena, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_backup_locate(worker->task, restore->archive, &worker->arena, &place, err));
     atl_task_log(worker->task, "restoring '%s'", place->volid);
     for (size_t i = 0; i < restore->n_remark; i++)
         atl_task_log(worker->task, "%s", restore->remark[i]);
@@ -316,17 +300,15 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
         .overlays = atl_arena_array(&worker->arena, struct compute_vm_overlay, restore->n_disk + 1)};
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
-    for (size_t i = 0; code == ATL_OK && i < restore->n_disk; i++)
-        code = add_volume(&mover, restore->disk[i], is_live ? &live : NULL, err);
-    if (code == ATL_OK)
-        code = compute_vm_create_volumes(worker, worker->spec->config, &created, err);
-    if (code == ATL_OK && (live.names[0] != '\0' || live.overlay_count > 0))
-        code = restore_running(&mover, &live, err);
-    else if (code == ATL_OK)
-        code = restore_stopped(&mover, err);
-    if (code == ATL_OK)
-        write_firewall(worker);
-    return code;
+    for (size_t i = 0; i < restore->n_disk; i++)
+        ATL_TRY(add_volume(&mover, restore->disk[i], is_live ? &live : NULL, err));
+    ATL_TRY(compute_vm_create_volumes(worker, worker->spec->config, &created, err));
+    if (live.names[0] != '\0' || live.overlay_count > 0)
+        ATL_TRY(restore_running(&mover, &live, err));
+    else
+        ATL_TRY(restore_stopped(&mover, err));
+    write_firewall(worker);
+    return ATL_OK;
 }
 
 static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err)
@@ -374,8 +356,8 @@ static enum atl_code start_restored(struct compute_vm_task *worker, struct atl_e
     if (!starts || compute_vm_is_active(worker))
         return ATL_OK;
     worker->passes_lock = NULL;
-    enum atl_code code = compute_vm_lock_guest(worker, err);
-    return code == ATL_OK ? compute_vm_start_guest(worker, err) : code;
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    return compute_vm_start_guest(worker, err);
 }
 
 enum atl_code compute_vm_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -388,10 +370,8 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, const uint8_t *spec
                                                        .settle = settle_restore,
                                                        .creates_volumes = true};
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_vm_operate(&worker, &operation, err);
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    enum atl_code code = compute_vm_operate(&worker, &operation, err);
     if (code == ATL_OK && worker.spec->upid == NULL)
         return start_restored(&worker, err);
     release_id(&worker);

@@ -51,12 +51,11 @@ static enum atl_code check_request(const struct compute_vm_module *qemu, struct 
         strspn(in->key, "abcdefghijklmnopqrstuvwxyzABCDEF0123456789_<-") < length)
         return atl_fail(err, ATL_E_INVALID, "key",
                         "expected key names joined by hyphens, such as ctrl-alt-delete");
-    enum atl_code code = compute_vm_check_host_permission(qemu, request, in->skiplock, "skiplock", err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, in->vmid, atl_request_arena(request), &file, NULL, err);
-    if (code == ATL_OK && !in->skiplock)
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    return code;
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, in->skiplock, "skiplock", err));
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, atl_request_arena(request), &file, NULL, err));
+    if (!in->skiplock)
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
+    return ATL_OK;
 }
 
 void compute_console_sendkey(struct atl_request *request, const ProtobufCMessage *input, void *user)

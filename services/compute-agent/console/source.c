@@ -101,11 +101,9 @@ static enum atl_code start_program(struct compute_console_worker *worker, int *r
     for (size_t i = 0; i < worker->work->n_argv && i + 5 < ATL_COUNT(argv); i++)
         argv[4 + i] = worker->work->argv[i];
     const struct atl_process_options options = {.argv = argv, .env = environment};
-    enum atl_code code =
-        atl_process_start(worker->loop, &options, on_program_end, worker, &worker->process, err);
-    if (code == ATL_OK)
-        *ret_fd = ATL_STEAL_FD(fd);
-    return code;
+    ATL_TRY(atl_process_start(worker->loop, &options, on_program_end, worker, &worker->process, err));
+    *ret_fd = ATL_STEAL_FD(fd);
+    return ATL_OK;
 }
 
 static void on_painter_end(const struct atl_process_end *end, void *user)
@@ -122,9 +120,7 @@ static enum atl_code start_painter(struct compute_console_worker *worker, const 
 {
     const Atoll__Console__V1__Work *work = worker->work;
     ATL_CLOSE_AT_EXIT int terminal = -1;
-    enum atl_code code = start_program(worker, &terminal, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(start_program(worker, &terminal, err));
     ATL_FREE_AT_EXIT char *width = atl_format("%" PRIu32, work->width);
     ATL_FREE_AT_EXIT char *height = atl_format("%" PRIu32, work->height);
     const char *const argv[] = {work->painter, protocol, width, height, NULL};
@@ -163,15 +159,11 @@ static enum atl_code open_painted_spice(struct compute_console_worker *worker, i
     if (worker->painter_fd < 0) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s.p", worker->work->socket);
         ATL_CLOSE_AT_EXIT int listener = -1;
-        enum atl_code code = compute_console_listen(path, 0600, &listener, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_console_listen(path, 0600, &listener, err));
         worker->painter_fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         (void)unlink(path);
         if (worker->painter_fd >= 0)
-            code = start_painter(worker, "spice", worker->work->secret, listener, err);
-        if (code != ATL_OK)
-            return code;
+            ATL_TRY(start_painter(worker, "spice", worker->work->secret, listener, err));
     }
     ATL_CLOSE_AT_EXIT int fd = connect_file(worker->painter_fd);
     if (fd < 0 || fcntl(fd, F_SETFL, O_NONBLOCK) != 0)

@@ -40,12 +40,11 @@ static enum atl_code set_spice_password(const struct compute_console_worker *wor
     void *self = NULL;
     const struct compute_driver_options options = {.uri = work->uri,
                                                    .state_dir = atl_task_state_dir(worker->task)};
-    enum atl_code code = driver->open(&options, &self, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(driver->open(&options, &self, err));
     ATL_FREE_AT_EXIT char *life = atl_format("+%d", (int)(WAIT_TIME / ATL_SECOND));
-    code = run_qmp(driver, self, work->vmid, "set_password",
-                   COMPUTE_JSON({"protocol", .text = "spice"}, {"password", .text = work->secret}), err);
+    enum atl_code code =
+        run_qmp(driver, self, work->vmid, "set_password",
+                COMPUTE_JSON({"protocol", .text = "spice"}, {"password", .text = work->secret}), err);
     if (code == ATL_OK)
         code = run_qmp(driver, self, work->vmid, "expire_password",
                        COMPUTE_JSON({"protocol", .text = "spice"}, {"time", .text = life}), err);
@@ -65,8 +64,8 @@ static enum atl_code prepare_spice(struct compute_console_worker *worker, struct
     int written = PEM_write_X509(stream, SSL_CTX_get0_certificate(worker->tls));
     int closed = fclose(stream);
     atl_assert(written == 1 && closed == 0);
-    enum atl_code code = atl_task_write_note(worker->task, "certificate", pem, err);
-    return code == ATL_OK && worker->work->painter == NULL ? set_spice_password(worker, err) : code;
+    ATL_TRY(atl_task_write_note(worker->task, "certificate", pem, err));
+    return worker->work->painter == NULL ? set_spice_password(worker, err) : ATL_OK;
 }
 
 /* --- serving --- */

@@ -282,9 +282,7 @@ static enum atl_code read_info(const struct atl_file *file, struct compute_guest
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_ct_doc doc;
-    enum atl_code code = compute_ct_doc_read(file->bytes, file->size, &arena, &doc, NULL);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_doc_read(file->bytes, file->size, &arena, &doc, NULL));
     const Atoll__Lxc__V1__Config *config = doc.now->config;
     const char *lock = doc.now->state->lock;
     info->template_ = config->has_template_ && config->template_;

@@ -44,18 +44,18 @@ static enum atl_code check_timezone(const char *zone, struct atl_arena *arena, s
 enum atl_code compute_ct_check_values(const Atoll__Lxc__V1__Config *config, struct atl_arena *arena,
                                       struct atl_error *err)
 {
-    enum atl_code code = check_timezone(config->timezone, arena, err);
-    if (code == ATL_OK && config->hookscript != NULL && !compute_is_snippet(config->hookscript))
-        code = atl_fail(err, ATL_E_INVALID, "hookscript",
+    ATL_TRY(check_timezone(config->timezone, arena, err));
+    if (config->hookscript != NULL && !compute_is_snippet(config->hookscript))
+        return atl_fail(err, ATL_E_INVALID, "hookscript",
                         "'%s' is not a snippet; write STORAGE:snippets/NAME", config->hookscript);
-    if (code == ATL_OK && config->rootfs != NULL && config->rootfs->volume != NULL)
-        code = check_volume("rootfs", config->rootfs->volume, err);
-    for (size_t i = 0; code == ATL_OK && i < config->n_mp; i++) {
+    if (config->rootfs != NULL && config->rootfs->volume != NULL)
+        ATL_TRY(check_volume("rootfs", config->rootfs->volume, err));
+    for (size_t i = 0; i < config->n_mp; i++) {
         const char *field = atl_arena_format(arena, "mp%" PRIu32, config->mp[i]->index);
         const Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
         if (mp == NULL || mp->volume == NULL)
             return atl_fail(err, ATL_E_INVALID, field, "volume: a value is required");
-        code = check_volume(field, mp->volume, err);
+        ATL_TRY(check_volume(field, mp->volume, err));
     }
-    return code;
+    return ATL_OK;
 }

@@ -64,8 +64,8 @@ static enum atl_code check_permissions(struct clone_op *op, const struct compute
         *slot->volume = atl_arena_format(
             arena, "%s:1",
             op->in.storage != NULL ? op->in.storage : compute_ct_volume_store(*slot->volume, arena));
-    enum atl_code code = compute_check_pool_permission(op->module->compute, op->request, op->in.pool, err);
-    return code == ATL_OK ? compute_check_settings(op->module->compute, op->request, &difference, err) : code;
+    ATL_TRY(compute_check_pool_permission(op->module->compute, op->request, op->in.pool, err));
+    return compute_check_settings(op->module->compute, op->request, &difference, err);
 }
 
 static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
@@ -76,14 +76,11 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
     if (target != NULL && strcmp(target, compute->options.node) != 0 &&
         atl_directory_node(compute->program->directory, target) == NULL)
         return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", target);
-    enum atl_code code =
-        compute_ct_load_doc(op->module, op->in.vmid, atl_request_arena(op->request), &source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_load_doc(op->module, op->in.vmid, atl_request_arena(op->request), &source, err));
     const Atoll__Lxc__V1__CloneRequest request = op->in;
     bool running = compute_ct_refresh_guest(op->module, request.vmid) != NULL;
-    code = compute_ct_clone_doc(&source, &request, running, &op->clone, err);
-    return code == ATL_OK ? check_permissions(op, &source, err) : code;
+    ATL_TRY(compute_ct_clone_doc(&source, &request, running, &op->clone, err));
+    return check_permissions(op, &source, err);
 }
 
 void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user)

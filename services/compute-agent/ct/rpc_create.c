@@ -268,15 +268,11 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
                             volume);
     }
     create_op->replaces = true;
-    enum atl_code code = atl_authorizer_require(
+    ATL_TRY(atl_authorizer_require(
         compute->authorizer, atl_request_principal(create_op->request),
-        atl_arena_format(atl_request_arena(create_op->request), "/vms/%" PRIu32, vmid), allocate, err);
-    if (code == ATL_OK)
-        code = compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err);
-    if (code == ATL_OK)
-        code = compute_ct_load_doc(create_op->module, vmid, atl_request_arena(create_op->request), &doc, err);
-    if (code != ATL_OK)
-        return code;
+        atl_arena_format(atl_request_arena(create_op->request), "/vms/%" PRIu32, vmid), allocate, err));
+    ATL_TRY(compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err));
+    ATL_TRY(compute_ct_load_doc(create_op->module, vmid, atl_request_arena(create_op->request), &doc, err));
     return compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(create_op->module, vmid) != NULL,
                                     err);
 }
@@ -316,14 +312,11 @@ enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct a
                         "unused volumes can be deleted or used, but not set");
     if (create->lock != NULL && (create->start || create->ha_managed))
         return atl_fail(err, ATL_E_INVALID, "lock", "a locked container cannot be started or managed by HA");
-    enum atl_code code = compute_ct_check_lock_permission(module, request, create->lock, err);
-    if (code == ATL_OK)
-        code = compute_check_pool_permission(module->compute, request, create->pool, err);
-    if (code == ATL_OK)
-        code = compute_ha_check_add_permission(module->compute, request, create->ha_managed, err);
-    if (code == ATL_OK)
-        code = compute_ct_check_values(config, arena, err);
-    return code == ATL_OK ? compute_check_settings(module->compute, request, &difference, err) : code;
+    ATL_TRY(compute_ct_check_lock_permission(module, request, create->lock, err));
+    ATL_TRY(compute_check_pool_permission(module->compute, request, create->pool, err));
+    ATL_TRY(compute_ha_check_add_permission(module->compute, request, create->ha_managed, err));
+    ATL_TRY(compute_ct_check_values(config, arena, err));
+    return compute_check_settings(module->compute, request, &difference, err);
 }
 
 enum atl_code compute_ct_check_allocate(struct compute_ct_module *module, struct atl_request *request,
@@ -348,10 +341,9 @@ static enum atl_code check_template(const struct create_op *create_op, struct at
     const char *template = create_op->create.ostemplate;
     if (template[0] == '/') {
         struct stat info;
-        enum atl_code code =
-            compute_require_host(compute, create_op->request, "ostemplate", "a path of the host", err);
-        if (code != ATL_OK || (stat(template, &info) == 0 && S_ISREG(info.st_mode)))
-            return code;
+        ATL_TRY(compute_require_host(compute, create_op->request, "ostemplate", "a path of the host", err));
+        if (stat(template, &info) == 0 && S_ISREG(info.st_mode))
+            return ATL_OK;
         return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not a file on node '%s'", template,
                         compute->options.node);
     }
@@ -370,11 +362,10 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     struct compute_ct_host_info host_info =
         compute_ct_read_host_info(create_op->module, create_op->create.vmid, arena);
     struct compute_ct_plan plan;
-    enum atl_code code = check_template(create_op, err);
-    if (code == ATL_OK)
-        code = compute_ct_check_create(create_op->module, create_op->request, &create_op->create, NULL, NULL,
-                                       err);
-    return code == ATL_OK ? compute_ct_compile(config, NULL, 0, &host_info, arena, &plan, err) : code;
+    ATL_TRY(check_template(create_op, err));
+    ATL_TRY(
+        compute_ct_check_create(create_op->module, create_op->request, &create_op->create, NULL, NULL, err));
+    return compute_ct_compile(config, NULL, 0, &host_info, arena, &plan, err);
 }
 
 void compute_ct_create_new(struct compute_ct_module *module, struct atl_request *request,

@@ -104,9 +104,7 @@ static enum atl_code check_rollback(const struct compute_ct_module *module, stru
                                     const Atoll__Guest__V1__RollbackRequest *in, struct atl_error *err)
 {
     struct compute_ct_doc doc;
-    enum atl_code code = compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
     const struct compute_snapshots file = compute_ct_snapshots(&doc);
     const struct compute_difference difference = {
         .kind = &compute_ct_kind,

@@ -178,21 +178,16 @@ static bool deletes_lock(const Atoll__Lxc__V1__UpdateConfigRequest *in)
 static enum atl_code remove_lock(struct update_op *update_op)
 {
     struct atl_error *err = &update_op->error;
-    enum atl_code code = compute_require_host(update_op->module->compute, update_op->request, "delete",
-                                              "removing a lock", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_require_host(update_op->module->compute, update_op->request, "delete", "removing a lock",
+                                 err));
     if (compute_guest_lock_binds(compute_ct_doc_lock(&update_op->doc), true))
         return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&update_op->doc), err);
     /* The recovery of an interrupted migration needs the lock; the sweep starts its task. */
     if (!update_op->module->swept)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the compute-agent is starting - try again");
-    code = compute_guest_check_lock_stale(update_op->module->compute, &compute_ct_kind, update_op->in->vmid,
-                                          err);
-    if (code == ATL_OK)
-        code = compute_ct_check_unmounted(&update_op->module->host, update_op->in->vmid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_check_lock_stale(update_op->module->compute, &compute_ct_kind, update_op->in->vmid,
+                                           err));
+    ATL_TRY(compute_ct_check_unmounted(&update_op->module->host, update_op->in->vmid, err));
     compute_ct_doc_set_lock(&update_op->doc, NULL);
     return ATL_OK;
 }
@@ -205,11 +200,9 @@ static enum atl_code change_doc(struct update_op *update_op)
     struct atl_error *err = &update_op->error;
     const Atoll__Lxc__V1__UpdateConfigRequest *in = update_op->in;
     struct compute_ct_plan plan;
-    enum atl_code code = compute_ct_load_doc(module, in->vmid, arena, &update_op->doc, err);
-    if (code == ATL_OK && deletes_lock(in))
-        code = remove_lock(update_op);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &update_op->doc, err));
+    if (deletes_lock(in))
+        ATL_TRY(remove_lock(update_op));
     const struct compute_ct_update update = {.set = in->config,
                                              .remove = in->delete_,
                                              .revert = in->revert,
@@ -217,7 +210,7 @@ static enum atl_code change_doc(struct update_op *update_op)
                                              .running = compute_ct_refresh_guest(module, in->vmid) != NULL,
                                              .random = update_op->random,
                                              .mac_prefix = compute_ct_mac_prefix(module, arena)};
-    code = compute_ct_doc_update(&update_op->doc, &update, &update_op->change, err);
+    enum atl_code code = compute_ct_doc_update(&update_op->doc, &update, &update_op->change, err);
     if (in->lock != NULL)
         compute_ct_doc_set_lock(&update_op->doc, in->lock);
     /* A container that could not start can still be unlocked. */

@@ -57,12 +57,11 @@ static enum atl_code start_and_wait(struct compute_ct_module *module, const stru
     ATL_FREE_AT_EXIT struct compute_ct_wait *kept = atl_new0(struct compute_ct_wait);
     *kept = *wait;
     kept->next = module->waits;
-    const enum atl_code code =
-        compute_task_begin(module->compute, wait->request, type, atl_arena_format(arena, "%" PRIu32, vmid),
-                           &compute_ct_task_spec_new(module, vmid, arena)->base, kept->upid, err);
-    if (code == ATL_OK)
-        module->waits = ATL_STEAL(kept);
-    return code;
+    ATL_TRY(compute_task_begin(module->compute, wait->request, type,
+                               atl_arena_format(arena, "%" PRIu32, vmid),
+                               &compute_ct_task_spec_new(module, vmid, arena)->base, kept->upid, err));
+    module->waits = ATL_STEAL(kept);
+    return ATL_OK;
 }
 
 void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_request *request,
@@ -134,18 +133,16 @@ static enum atl_code check_move(struct compute_ct_module *module, struct atl_req
     const struct atl_principal *principal = atl_request_principal(request);
     struct compute_ct_doc doc;
     struct compute_ct_doc target;
-    enum atl_code code = compute_ct_load_doc(module, in->vmid, arena, &doc, err);
-    if (code == ATL_OK && in->storage != NULL)
-        code = atl_authorizer_require(
-            authorizer, principal, atl_arena_format(arena, "/storage/%s", in->storage), allocate_space, err);
-    if (code == ATL_OK && in->has_target_vmid)
-        code = atl_authorizer_require(authorizer, principal,
-                                      atl_arena_format(arena, "/vms/%" PRIu32, in->target_vmid), config_disk,
-                                      err);
-    if (code == ATL_OK && in->has_target_vmid)
-        code = compute_ct_load_doc(module, in->target_vmid, arena, &target, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
+    if (in->storage != NULL)
+        ATL_TRY(atl_authorizer_require(
+            authorizer, principal, atl_arena_format(arena, "/storage/%s", in->storage), allocate_space, err));
+    if (in->has_target_vmid)
+        ATL_TRY(atl_authorizer_require(authorizer, principal,
+                                       atl_arena_format(arena, "/vms/%" PRIu32, in->target_vmid), config_disk,
+                                       err));
+    if (in->has_target_vmid)
+        ATL_TRY(compute_ct_load_doc(module, in->target_vmid, arena, &target, err));
     return compute_ct_check_move(&doc, in->has_target_vmid ? &target : NULL, in,
                                  compute_ct_refresh_guest(module, in->vmid) != NULL, err);
 }

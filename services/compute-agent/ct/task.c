@@ -50,17 +50,15 @@ enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, stru
 
 enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_hooks.interrupt_replica(worker, err);
-    return code == ATL_OK
-               ? compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err)
-               : code;
+    ATL_TRY(compute_ct_hooks.interrupt_replica(worker, err));
+    return compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err);
 }
 
 enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_task_init_unlocked(worker, task, spec, size, err);
-    return code == ATL_OK ? compute_ct_task_lock(worker, err) : code;
+    ATL_TRY(compute_ct_task_init_unlocked(worker, task, spec, size, err));
+    return compute_ct_task_lock(worker, err);
 }
 
 void compute_ct_task_done(struct compute_ct_task *worker)
@@ -99,14 +97,12 @@ uint64_t compute_ct_bandwidth_limit(double bwlimit)
 
 enum atl_code compute_ct_read_config(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_guest_read_file(&worker->guest, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_ct_doc_read(worker->guest.file.bytes, worker->guest.file.size, &worker->arena,
-                               &worker->doc, err);
-    if (code == ATL_OK && compute_ct_doc_lock(&worker->doc) != NULL)
+    ATL_TRY(compute_guest_read_file(&worker->guest, err));
+    ATL_TRY(compute_ct_doc_read(worker->guest.file.bytes, worker->guest.file.size, &worker->arena,
+                                &worker->doc, err));
+    if (compute_ct_doc_lock(&worker->doc) != NULL)
         worker->guest.waits_for_quorum = true;
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_write_config(struct compute_ct_task *worker, struct atl_error *err)
@@ -159,9 +155,7 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
     const ProtobufCMessage *output = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Prepare, .input = &request.base, .to_the_end = worker->to_the_end};
-    enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
     atl_assert(output != NULL); /* guaranteed on success */
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;
     if (strcmp(info->format, "raw") != 0 && strcmp(info->format, "subvol") != 0)
@@ -231,17 +225,13 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     struct compute_ct_host_info host_info;
     struct compute_ct_plan plan;
     compute_ct_task_host_info(worker, config, &host_info);
-    enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
     Atoll__Lxc__V1__StartSpec spec = pb_lxc_start_spec();
     spec.mount = atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan.mount_count);
     for (size_t i = 0; i < plan.mount_count; i++) {
         if (plan.mounts[i].by_liblxc)
             continue;
-        code = compute_ct_task_mount(worker, &plan.mounts[i], &spec.mount[spec.n_mount], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_ct_task_mount(worker, &plan.mounts[i], &spec.mount[spec.n_mount], err));
         spec.n_mount++;
     }
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
@@ -273,17 +263,13 @@ static void copy_port_warnings(struct compute_ct_task *worker)
 
 enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = apply_pending(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(apply_pending(worker, err));
     Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     if (worker->spec->start != NULL && worker->spec->start->debug)
         config->debug = true; /* only for this start: the file is not written again */
     compute_ct_task_notices(worker);
-    code = compute_guest_run_hook(&worker->guest, config->hookscript, COMPUTE_PRE_START, err);
-    if (code != ATL_OK)
-        return code;
-    code = start_container(worker, err);
+    ATL_TRY(compute_guest_run_hook(&worker->guest, config->hookscript, COMPUTE_PRE_START, err));
+    enum atl_code code = start_container(worker, err);
     if (config->debug)
         copy_debug_log(worker);
     if (code == ATL_OK)
@@ -296,8 +282,7 @@ enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_
 enum atl_code compute_ct_stop_guest(struct compute_ct_task *worker, const char *hookscript,
                                     struct atl_error *err)
 {
-    enum atl_code code = compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_PRE_STOP, err);
-    if (code == ATL_OK)
-        code = worker->driver->stop(&worker->host, worker->vmid, err);
-    return code == ATL_OK ? compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_POST_STOP, err) : code;
+    ATL_TRY(compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_PRE_STOP, err));
+    ATL_TRY(worker->driver->stop(&worker->host, worker->vmid, err));
+    return compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_POST_STOP, err);
 }

@@ -40,15 +40,13 @@ static enum atl_code check_source(struct clone_op *op, struct atl_error *err)
 {
     struct compute_ct_doc unused;
     const char *snapname = op->request->snapname;
-    enum atl_code code = compute_ct_read_config(&op->source, err);
-    if (code == ATL_OK)
-        code = compute_ct_clone_doc(&op->source.doc, op->request,
-                                    compute_ct_task_is_running(op->worker, op->source.vmid), &unused, err);
-    if (code == ATL_OK &&
-        strcmp(describe_data(&op->source.doc, snapname), describe_data(&op->checked, snapname)) != 0)
-        code = atl_fail(err, ATL_E_CONFLICT, NULL, "the volumes of CT %" PRIu32 " changed during the clone",
+    ATL_TRY(compute_ct_read_config(&op->source, err));
+    ATL_TRY(compute_ct_clone_doc(&op->source.doc, op->request,
+                                 compute_ct_task_is_running(op->worker, op->source.vmid), &unused, err));
+    if (strcmp(describe_data(&op->source.doc, snapname), describe_data(&op->checked, snapname)) != 0)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "the volumes of CT %" PRIu32 " changed during the clone",
                         op->source.vmid);
-    return code;
+    return ATL_OK;
 }
 
 /* A container cannot mount the qcow2 image that a linked clone of a file would be. */
@@ -60,14 +58,12 @@ static enum atl_code link_volume(struct clone_op *op, char *volume, const char *
     if (op->request->full || op->request->storage != NULL || op->request->snapname != NULL ||
         !op->checked.now->config->template_)
         return ATL_OK;
-    enum atl_code code =
-        compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err);
-    if (code != ATL_OK || !info->linkable || !info->grows_outside)
-        return code;
-    code = compute_guest_link_volume(&worker->guest, volume, worker->vmid, ret_clone, err);
-    if (code == ATL_OK)
-        atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);
-    return code;
+    ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err));
+    if (!info->linkable || !info->grows_outside)
+        return ATL_OK;
+    ATL_TRY(compute_guest_link_volume(&worker->guest, volume, worker->vmid, ret_clone, err));
+    atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);
+    return ATL_OK;
 }
 
 static enum atl_code add_volume(struct compute_clone *clone, const struct compute_clone_volume *volume,
@@ -79,11 +75,9 @@ static enum atl_code add_volume(struct compute_clone *clone, const struct comput
     pb_storage_copy_volume_request_set_purpose(request, "rootdir");
     pb_storage_copy_volume_request_set_prefers_folder(
         request, !compute_ct_volume_needs_image(&worker->doc, volume->volid));
-    enum atl_code code = link_volume(op, volume->volid, &copy, err);
-    if (code == ATL_OK && copy == NULL)
-        code = compute_guest_copy_volume(&worker->guest, request, &copy, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(link_volume(op, volume->volid, &copy, err));
+    if (copy == NULL)
+        ATL_TRY(compute_guest_copy_volume(&worker->guest, request, &copy, err));
     op->created[op->created_count++] = copy;
     compute_ct_use_copy(worker, volume->volid, copy);
     compute_crash_at_step(worker->task, "ct-clone-copied");
@@ -100,12 +94,10 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     struct compute_ct_plan plan = {0};
     Atoll__Lxc__V1__Mount *root = NULL;
     compute_ct_task_host_info(worker, config, &host_info);
-    enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err);
-    if (code != ATL_OK || plan.mounts[0].ro)
-        return code;
-    code = compute_ct_task_mount(worker, &plan.mounts[0], &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
+    if (plan.mounts[0].ro)
+        return ATL_OK;
+    ATL_TRY(compute_ct_task_mount(worker, &plan.mounts[0], &root, err));
     ATL_BUF_AT_EXIT struct atl_buf report = {0};
     Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
@@ -115,7 +107,7 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     spec.map = compute_ct_map_build(config, raw, raw_count, &host_info, &worker->arena);
     spec.setup = compute_ct_setup_build(config, worker->vmid, resolv, &worker->arena);
     pb_lxc_setup_set_first(spec.setup, true);
-    code = worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err);
+    enum atl_code code = worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err);
     worker->driver->clean(&worker->host, worker->vmid);
     return code;
 }
@@ -126,25 +118,20 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     uint8_t random[COMPUTE_CT_RANDOM];
     if (!atl_random_bytes(random, sizeof random))
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
-    enum atl_code code = compute_ct_doc_read((const char *)worker->spec->source.data,
-                                             worker->spec->source.len, &worker->arena, &op->checked, err);
-    if (code == ATL_OK)
-        code = compute_ct_clone_doc(&op->checked, op->request, false, &worker->doc, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_doc_read((const char *)worker->spec->source.data, worker->spec->source.len,
+                                &worker->arena, &op->checked, err));
+    ATL_TRY(compute_ct_clone_doc(&op->checked, op->request, false, &worker->doc, err));
     compute_ct_fill_macs(worker->doc.now->config, NULL, random, worker->spec->mac_prefix, &worker->arena);
     if (op->request->snapname == NULL && !op->checked.now->config->template_)
-        code = compute_ct_lock_shared(&worker->host, op->source.vmid, &op->source.lock_fd, err);
-    return code == ATL_OK ? check_source(op, err) : code;
+        ATL_TRY(compute_ct_lock_shared(&worker->host, op->source.vmid, &op->source.lock_fd, err));
+    return check_source(op, err);
 }
 
 static enum atl_code hold_source(struct compute_clone *clone, struct atl_error *err)
 {
     struct clone_op *op = (struct clone_op *)clone;
     struct compute_ct_task *worker = op->worker;
-    const enum atl_code code = plan_clone(op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(plan_clone(op, err));
     atl_task_log(worker->task, "creating CT %" PRIu32 " as a clone of CT %" PRIu32, worker->vmid,
                  op->source.vmid);
     compute_crash_at_step(worker->task, "ct-clone-checked");
@@ -170,11 +157,8 @@ static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
 static enum atl_code complete_clone(struct compute_clone *clone, struct atl_buf *text, struct atl_error *err)
 {
     struct clone_op *op = (struct clone_op *)clone;
-    enum atl_code code = check_source(op, err);
-    if (code == ATL_OK)
-        code = set_up_guest(op->worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_source(op, err));
+    ATL_TRY(set_up_guest(op->worker, err));
     compute_crash_at_step(op->worker->task, "ct-clone-set-up");
     compute_ct_doc_write(&op->worker->doc, text);
     return ATL_OK;

@@ -58,9 +58,7 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
     if (is_image)
         pb_storage_alloc_request_set_filesystem(&request, "ext4");
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
-    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_alloc_volume(&worker->guest, &request, &volume, err));
     if (create_op->created_count >= VOLUMES_MAX)
         return atl_fail(err, ATL_E_LIMIT, field, "more than %d volumes", VOLUMES_MAX);
     create_op->created[create_op->created_count++] = volume->volid;
@@ -76,10 +74,8 @@ static enum atl_code read_size(struct compute_ct_task *worker, char *volume, cha
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     request.volid = volume;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, &worker->arena,
+                          &output, err));
     uint64_t bytes = ((const Atoll__Storage__V1__VolumeInfo *)output)->size_bytes;
     *size = bytes > 0 ? compute_ct_size_text(bytes, &worker->arena) : NULL;
     return ATL_OK;
@@ -97,11 +93,8 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
         return read_size(worker, *volume, size, err);
     if (compute_ct_volume_kind(*volume) != COMPUTE_CT_VOLUME_NEW)
         return ATL_OK;
-    enum atl_code code = compute_ct_volume_new(*volume, field, &worker->arena, &store, &bytes, err);
-    if (code == ATL_OK)
-        code = alloc_volume(create_op, field, store, bytes, &created, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_volume_new(*volume, field, &worker->arena, &store, &bytes, err));
+    ATL_TRY(alloc_volume(create_op, field, store, bytes, &created, err));
     atl_assert(created != NULL);
     *volume = created->volid;
     const bool has_room = create_op->is_restore && strcmp(created->format, "subvol") == 0;
@@ -109,9 +102,7 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
     *size = bytes > 0 ? compute_ct_size_text(created->size_bytes - room_bytes, &worker->arena) : NULL;
     if (strcmp(field, "rootfs") == 0) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
-        code = compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err));
         create_op->root.source = info->path;
         pb_lxc_mount_set_root_id(&create_op->root, create_op->root_id);
         create_op->root.image = strcmp(created->format, "subvol") != 0;
@@ -126,15 +117,14 @@ static enum atl_code create_volumes(struct create_op *create_op, struct atl_erro
     struct atl_arena *arena = &create_op->worker->arena;
     Atoll__Lxc__V1__Config *config = create_op->config;
     create_op->root_id = compute_ct_mount_root_id(config->rootfs->idmap, create_op->map);
-    enum atl_code code =
-        create_volume(create_op, "rootfs", &config->rootfs->volume, &config->rootfs->size, err);
-    for (size_t i = 0; code == ATL_OK && i < config->n_mp; i++) {
+    ATL_TRY(create_volume(create_op, "rootfs", &config->rootfs->volume, &config->rootfs->size, err));
+    for (size_t i = 0; i < config->n_mp; i++) {
         const char *field = atl_arena_format(arena, "mp%" PRIu32, config->mp[i]->index);
         create_op->root_id = compute_ct_mount_root_id(config->mp[i]->value->idmap, create_op->map);
-        code =
-            create_volume(create_op, field, &config->mp[i]->value->volume, &config->mp[i]->value->size, err);
+        ATL_TRY(
+            create_volume(create_op, field, &config->mp[i]->value->volume, &config->mp[i]->value->size, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err)
@@ -231,8 +221,8 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     }
     atl_task_progress(worker->task, 0.2, "unpacking the template");
     atl_task_log(worker->task, "extracting archive '%s'", create->ostemplate);
-    enum atl_code code = worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err);
-    return code == ATL_OK ? apply_report(create_op, &report, err) : code;
+    ATL_TRY(worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err));
+    return apply_report(create_op, &report, err);
 }
 
 /* Creates and fills the volumes, and puts the configuration into worker->doc. */
@@ -280,25 +270,20 @@ static enum atl_code download_template(struct create_op *create_op, struct atl_e
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (launch == NULL || launch->download == NULL)
         return ATL_OK;
-    enum atl_code code = compute_guest_download_image(worker->task, launch, err);
-    if (code == ATL_OK)
-        code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path,
-                                         launch->download->volid, &info, err);
-    if (code == ATL_OK)
-        create_op->template_path = info->path;
-    return code;
+    ATL_TRY(compute_guest_download_image(worker->task, launch, err));
+    ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path,
+                                      launch->download->volid, &info, err));
+    create_op->template_path = info->path;
+    return ATL_OK;
 }
 
 static enum atl_code create_container(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
-    enum atl_code code = download_template(create_op, err);
-    if (code == ATL_OK)
-        code = fill_container(create_op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(download_template(create_op, err));
+    ATL_TRY(fill_container(create_op, err));
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);
-    code = compute_ct_write_config(worker, err);
+    enum atl_code code = compute_ct_write_config(worker, err);
     create_op->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
     return code;
 }
@@ -306,12 +291,11 @@ static enum atl_code create_container(struct create_op *create_op, struct atl_er
 static enum atl_code receive_container(struct compute_ct_task *worker, struct atl_error *err)
 {
     struct atl_error error = {0};
-    enum atl_code code = compute_ct_hooks.receive(&worker->guest, worker->spec->incoming, err);
-    if (code == ATL_OK && worker->spec->incoming->start &&
-        (compute_ct_read_config(worker, &error) != ATL_OK ||
-         compute_ct_start_guest(worker, &error) != ATL_OK))
+    ATL_TRY(compute_ct_hooks.receive(&worker->guest, worker->spec->incoming, err));
+    if (worker->spec->incoming->start && (compute_ct_read_config(worker, &error) != ATL_OK ||
+                                          compute_ct_start_guest(worker, &error) != ATL_OK))
         atl_task_warn(worker->task, "%s", error.text);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err)
@@ -335,13 +319,9 @@ enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(&worker, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_reserved(&worker.guest, compute_ct_doc_lock(&worker.doc), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    ATL_TRY(compute_guest_check_reserved(&worker.guest, compute_ct_doc_lock(&worker.doc), err));
     if (worker.spec->clone != NULL)
         return compute_ct_clone(&worker, err);
     if (worker.spec->incoming != NULL)
@@ -349,7 +329,7 @@ enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec,
     if (worker.spec->create->restore)
         return compute_ct_hooks.restore_new(&worker, err);
     struct create_op create_op = {.worker = &worker, .config = worker.spec->create->config};
-    code = create_container(&create_op, err);
+    enum atl_code code = create_container(&create_op, err);
     worker.driver->clean(&worker.host, worker.vmid);
     if (code != ATL_OK) {
         if (!create_op.in_use)

@@ -34,14 +34,12 @@ static enum atl_code change_net(struct compute_ct_task *worker, const struct com
     spec->veth = compute_ct_veth(worker->vmid, change->index, &worker->arena);
     spec->old_net = change->old_net;
     spec->new_net = change->new_net;
-    enum atl_code code = change->new_net != NULL
-                             ? compute_ports_check(worker->task, ports, &worker->arena, NULL, err)
-                             : ATL_OK;
-    if (code == ATL_OK)
-        code = worker->driver->hotplug(&worker->host, worker->vmid, spec, err);
-    if (code == ATL_OK && change->new_net == NULL)
+    if (change->new_net != NULL)
+        ATL_TRY(compute_ports_check(worker->task, ports, &worker->arena, NULL, err));
+    ATL_TRY(worker->driver->hotplug(&worker->host, worker->vmid, spec, err));
+    if (change->new_net == NULL)
         compute_ports_unplug(worker->task, ports);
-    return code == ATL_OK && change->new_net != NULL ? compute_ports_plug(worker->task, ports, err) : code;
+    return change->new_net != NULL ? compute_ports_plug(worker->task, ports, err) : ATL_OK;
 }
 
 /* worker->doc already has the change. */
@@ -55,9 +53,7 @@ static enum atl_code plug(struct compute_ct_task *worker, const struct compute_c
     struct compute_ct_host_info host_info;
     struct compute_ct_plan plan;
     compute_ct_task_host_info(worker, config, &host_info);
-    enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
     spec.map = compute_ct_map_build(config, raw, raw_count, &host_info, &worker->arena);
     if (!plan.mounts[0].ro)
         spec.setup = compute_ct_setup_build(config, worker->vmid,
@@ -68,8 +64,8 @@ static enum atl_code plug(struct compute_ct_task *worker, const struct compute_c
     if (strcmp(change->name, "hostname") == 0)
         spec.hostname = config->hostname;
     else
-        code = describe_mount(worker, &plan, change->name, &spec, err);
-    return code == ATL_OK ? worker->driver->hotplug(&worker->host, worker->vmid, &spec, err) : code;
+        ATL_TRY(describe_mount(worker, &plan, change->name, &spec, err));
+    return worker->driver->hotplug(&worker->host, worker->vmid, &spec, err);
 }
 
 static bool begins_dhcp(const struct compute_ct_plug *change)
@@ -103,28 +99,27 @@ enum atl_code compute_ct_task_hotplug(struct atl_task *task, const uint8_t *spec
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct atl_error first = {0};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
-    if (code != ATL_OK || !compute_ct_task_is_running(&worker, worker.vmid))
-        return code;
-    for (const struct compute_ct_plug *change = compute_ct_plan_hotplug(&worker.doc);
-         code == ATL_OK && change->name != NULL; change++) {
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err));
+    if (!compute_ct_task_is_running(&worker, worker.vmid))
+        return ATL_OK;
+    for (const struct compute_ct_plug *change = compute_ct_plan_hotplug(&worker.doc); change->name != NULL;
+         change++) {
         struct atl_error error = {0};
         compute_ct_doc_apply_one(&worker.doc, change->name);
         if (plug(&worker, change, &error) != ATL_OK) {
             if (first.code == ATL_OK)
                 (void)atl_fail(&first, ATL_E_STATE, NULL, "%s stays pending: %s", change->name, error.text);
-            code = compute_ct_read_config(&worker, err);
+            ATL_TRY(compute_ct_read_config(&worker, err));
             continue;
         }
         atl_task_log(task, "%s: applied%s", change->name,
                      begins_dhcp(change) ? "; the guest must start its DHCP client, for example with ifup"
                                          : "");
-        code = record_change(&worker, change->name,
-                             atl_message_text(&atl_msg_lxc_v1_Config, &worker.doc.now->config->base,
-                                              change->name, &worker.arena),
-                             err);
+        ATL_TRY(record_change(&worker, change->name,
+                              atl_message_text(&atl_msg_lxc_v1_Config, &worker.doc.now->config->base,
+                                               change->name, &worker.arena),
+                              err));
     }
-    return code == ATL_OK && first.code != ATL_OK ? atl_fail(err, first.code, NULL, "%s", first.text) : code;
+    return first.code != ATL_OK ? atl_fail(err, first.code, NULL, "%s", first.text) : ATL_OK;
 }

@@ -30,8 +30,8 @@ static const struct compute_ct_step *find_step(const char *name, size_t words)
 enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_task_init(worker, task, spec, size, err);
-    return code == ATL_OK ? compute_ct_read_config(worker, err) : code;
+    ATL_TRY(compute_ct_task_init(worker, task, spec, size, err));
+    return compute_ct_read_config(worker, err);
 }
 
 enum atl_code compute_ct_journal_write(struct compute_ct_task *worker, const char *lock, const char *journal,
@@ -44,9 +44,9 @@ enum atl_code compute_ct_journal_write(struct compute_ct_task *worker, const cha
 
 enum atl_code compute_ct_journal_run(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_read_config(worker, err);
-    if (code != ATL_OK || worker->doc.now->journal == NULL || compute_ct_doc_lock(&worker->doc) == NULL)
-        return code;
+    ATL_TRY(compute_ct_read_config(worker, err));
+    if (worker->doc.now->journal == NULL || compute_ct_doc_lock(&worker->doc) == NULL)
+        return ATL_OK;
     char *rest = atl_arena_strdup(&worker->arena, worker->doc.now->journal);
     char **words = atl_arena_array(&worker->arena, char *, strlen(rest) + 2);
     size_t count = 0;
@@ -70,15 +70,10 @@ enum atl_code compute_ct_task_repair(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_ct_hooks.adopt_replica(&worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_hooks.adopt_replica(&worker, err));
     const char *journal = worker.doc.now->journal;
     atl_task_log(task, "interrupted step: %s", journal != NULL ? journal : "none");
-    code = compute_ct_journal_run(&worker, err);
-    return code == ATL_OK
-               ? compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err)
-               : code;
+    ATL_TRY(compute_ct_journal_run(&worker, err));
+    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
 }

@@ -12,12 +12,11 @@ enum { SHUTDOWN_S = 60 };
 static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_task_init(worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(worker, err);
-    if (code == ATL_OK && !(worker->spec->has_skiplock && worker->spec->skiplock))
-        code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err);
-    return code;
+    ATL_TRY(compute_ct_task_init(worker, task, spec, size, err));
+    ATL_TRY(compute_ct_read_config(worker, err));
+    if (!(worker->spec->has_skiplock && worker->spec->skiplock))
+        ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err));
+    return ATL_OK;
 }
 
 /* Only for hook scripts, replicas and drivers without a start program. Otherwise atoll-lxc-start is the
@@ -27,27 +26,24 @@ static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK && worker.driver->running(&worker.host, worker.vmid, &run)) {
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    if (worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " already running", worker.vmid);
         return ATL_OK;
     }
-    if (code == ATL_OK && worker.spec->error != NULL)
-        code = atl_fail(err, ATL_E_STATE, NULL, "%s", worker.spec->error);
-    if (code == ATL_OK && worker.spec->adopts)
-        code = compute_ct_hooks.adopt_replica(&worker, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(&worker, err);
-    return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;
+    if (worker.spec->error != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s", worker.spec->error);
+    if (worker.spec->adopts)
+        ATL_TRY(compute_ct_hooks.adopt_replica(&worker, err));
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    return compute_ct_start_guest(&worker, err);
 }
 
 static enum atl_code task_stop(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " not running", worker.vmid);
         return ATL_OK;
@@ -60,15 +56,15 @@ static enum atl_code task_stopped(struct atl_task *task, const uint8_t *spec, si
                                   struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK || compute_ct_task_is_running(&worker, worker.vmid))
-        return code;
-    code = compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err);
-    if (code != ATL_OK || !worker.spec->restart)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    if (compute_ct_task_is_running(&worker, worker.vmid))
+        return ATL_OK;
+    ATL_TRY(compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err));
+    if (!worker.spec->restart)
+        return ATL_OK;
     atl_task_log(task, "the container reboots with its changed settings");
-    code = compute_ct_read_config(&worker, err);
-    return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    return compute_ct_start_guest(&worker, err);
 }
 
 static bool is_task_stopped(void *user)
@@ -113,29 +109,26 @@ static enum atl_code shut_down(struct compute_ct_task *worker, bool force, struc
 enum atl_code compute_ct_halt_guest(struct compute_ct_task *worker, bool force, struct atl_error *err)
 {
     const char *hookscript = worker->doc.now->config->hookscript;
-    enum atl_code code = compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_PRE_STOP, err);
-    if (code == ATL_OK)
-        code = shut_down(worker, force, err);
-    return code == ATL_OK ? compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_POST_STOP, err) : code;
+    ATL_TRY(compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_PRE_STOP, err));
+    ATL_TRY(shut_down(worker, force, err));
+    return compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_POST_STOP, err);
 }
 
 static enum atl_code task_shutdown(struct atl_task *task, const uint8_t *spec, size_t size,
                                    struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = init_unlocked(&worker, task, spec, size, err);
-    return code == ATL_OK ? compute_ct_halt_guest(&worker, worker.spec->has_force && worker.spec->force, err)
-                          : code;
+    ATL_TRY(init_unlocked(&worker, task, spec, size, err));
+    return compute_ct_halt_guest(&worker, worker.spec->has_force && worker.spec->force, err);
 }
 
 static enum atl_code task_reboot(struct atl_task *task, const uint8_t *spec, size_t size,
                                  struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = init_unlocked(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_ct_halt_guest(&worker, false, err);
-    return code == ATL_OK ? compute_ct_start_guest(&worker, err) : code;
+    ATL_TRY(init_unlocked(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_halt_guest(&worker, false, err));
+    return compute_ct_start_guest(&worker, err);
 }
 
 static enum atl_code set_frozen(struct atl_task *task, const uint8_t *spec, size_t size, bool frozen,
@@ -143,9 +136,7 @@ static enum atl_code set_frozen(struct atl_task *task, const uint8_t *spec, size
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run))
         return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", worker.vmid);
     return worker.driver->freeze(&worker.host, worker.vmid, frozen, err);

@@ -52,9 +52,8 @@ static enum atl_code clean_up(struct compute_ct_task *worker, struct atl_error *
         return compute_ct_journal_run(worker, err);
     worker->driver->clean(&worker->host, worker->vmid);
     if (!worker->spec->unbegun) /* a clone's copy outlives its worker */
-        code = compute_guest_stop_volume_jobs(&worker->guest, err);
-    return code == ATL_OK ? compute_guest_remove_leftovers(&worker->guest, !worker->spec->unbegun, err)
-                          : code;
+        ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    return compute_guest_remove_leftovers(&worker->guest, !worker->spec->unbegun, err);
 }
 
 /* A storage that is gone does not keep the template. */
@@ -77,9 +76,8 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     const char *lock = compute_ct_doc_lock(&worker->doc);
     bool is_retry = compute_guest_lock_is(lock, "destroyed");
-    enum atl_code code = is_retry ? ATL_OK : compute_guest_check_unlocked(&compute_ct_kind, lock, err);
-    if (code != ATL_OK)
-        return code;
+    if (!is_retry)
+        ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (config->has_protection && config->protection)
         return atl_fail(err, ATL_E_STATE, NULL, "can't remove CT %" PRIu32 " - protection mode enabled",
                         worker->vmid);
@@ -95,22 +93,16 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec
                                       struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK && worker.spec->abandoned)
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    if (worker.spec->abandoned)
         return clean_up(&worker, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(&worker, err);
-    if (code == ATL_OK)
-        code = check_and_stop(&worker, worker.spec->has_force && worker.spec->force, err);
-    if (code == ATL_OK && worker.spec->remove != NULL && worker.spec->remove->purge)
-        code = compute_ha_remove(task, &compute_ct_kind, worker.vmid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    ATL_TRY(check_and_stop(&worker, worker.spec->has_force && worker.spec->force, err));
+    if (worker.spec->remove != NULL && worker.spec->remove->purge)
+        ATL_TRY(compute_ha_remove(task, &compute_ct_kind, worker.vmid, err));
     /* This lock prevents a start, but allows another attempt to destroy the container. */
     compute_ct_doc_set_lock(&worker.doc, "destroyed");
-    code = compute_ct_write_config(&worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_write_config(&worker, err));
     atl_task_log(task, "destroying CT %" PRIu32, worker.vmid);
     size_t count = 0;
     char *const *volumes = compute_ct_doc_volumes(&worker.doc, &count);
@@ -120,8 +112,8 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec
     if (request != NULL && request->has_destroy_unreferenced_disks && request->destroy_unreferenced_disks)
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
-    code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
-    if (code == ATL_OK && worker.spec->purge_jobs)
+    ATL_TRY(compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err));
+    if (worker.spec->purge_jobs)
         compute_guest_purge_jobs(task, worker.vmid);
-    return code;
+    return ATL_OK;
 }

@@ -74,12 +74,9 @@ static enum atl_code grow_or_undo(const struct resize_op *op, struct atl_error *
     struct atl_error undo = {0};
     if (strcmp(op->resize.info->format, "subvol") == 0) /* only its quota grows */
         return grow_image(op, running, err);
-    enum atl_code code = driver->grow_check != NULL
-                             ? driver->grow_check(path, op->resize.size_bytes - size_before(op), running, err)
-                             : ATL_OK;
-    if (code != ATL_OK)
-        return code;
-    code = grow_image(op, running, err);
+    if (driver->grow_check != NULL)
+        ATL_TRY(driver->grow_check(path, op->resize.size_bytes - size_before(op), running, err));
+    enum atl_code code = grow_image(op, running, err);
     compute_crash_at_step(worker->task, "ct-resize-image-grown");
     if (code == ATL_OK)
         code = driver->grow(&worker->host, worker->vmid, op->slot, path, running, err);
@@ -116,10 +113,8 @@ static enum atl_code choose_size(struct compute_resize *resize, struct atl_error
     if (now_bytes == 0 && strcmp(resize->info->format, "raw") != 0)
         return atl_fail(err, ATL_E_STATE, "disk", "%s is not an image and has no size limit", op->slot);
     /* The retry of a failed resize must not add to the image again. */
-    const enum atl_code code =
-        compute_ct_resize_bytes(size, size[0] == '+' ? size_before(op) : now_bytes, &resize->size_bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_resize_bytes(size, size[0] == '+' ? size_before(op) : now_bytes, &resize->size_bytes,
+                                    err));
     if (resize->size_bytes < now_bytes) {
         resize->size_bytes = now_bytes;
         atl_task_warn(op->worker->task, "the volume already has %s; using that size",
@@ -136,10 +131,9 @@ static enum atl_code write_journal(struct compute_resize *resize, struct atl_err
         return ATL_OK;
     const char *journal =
         atl_arena_format(&op->worker->arena, "resize %s %" PRIu64, op->slot, resize->size_bytes);
-    const enum atl_code code = compute_ct_journal_write(op->worker, "disk", journal, err);
-    if (code == ATL_OK)
-        compute_crash_at_step(op->worker->task, "ct-resize-locked");
-    return code;
+    ATL_TRY(compute_ct_journal_write(op->worker, "disk", journal, err));
+    compute_crash_at_step(op->worker->task, "ct-resize-locked");
+    return ATL_OK;
 }
 
 static struct resize_op resize_op_of(struct compute_ct_task *worker, const char *slot)
@@ -161,11 +155,8 @@ enum atl_code compute_ct_task_resize(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err));
     struct resize_op op = resize_op_of(&worker, worker.spec->resize->disk);
     return compute_resize_run(&op.resize, err);
 }

@@ -42,9 +42,9 @@ enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker, compute_
 
 enum atl_code compute_ct_freeze_wait(struct compute_ct_task *worker, struct atl_error *err)
 {
-    const enum atl_code code = worker->driver->freeze(&worker->host, worker->vmid, true, err);
-    if (code != ATL_OK || worker->driver->frozen_wait == NULL)
-        return code;
+    ATL_TRY(worker->driver->freeze(&worker->host, worker->vmid, true, err));
+    if (worker->driver->frozen_wait == NULL)
+        return ATL_OK;
     return worker->driver->frozen_wait(&worker->host, worker->vmid, err);
 }
 
@@ -54,8 +54,8 @@ static enum atl_code hold_container(struct compute_op *op, struct atl_error *err
     if (!compute_ct_task_is_running(worker, worker->vmid))
         return ATL_OK;
     ((struct compute_ct_op *)op)->frozen_at = atl_clock_monotonic();
-    const enum atl_code code = compute_ct_freeze_wait(worker, err);
-    return code == ATL_OK ? compute_ct_quiesce_images(worker, NULL, NULL, COMPUTE_CT_HOLD, err) : code;
+    ATL_TRY(compute_ct_freeze_wait(worker, err));
+    return compute_ct_quiesce_images(worker, NULL, NULL, COMPUTE_CT_HOLD, err);
 }
 
 /* A failure is only a warning. */
@@ -90,10 +90,10 @@ static enum atl_code check_volume(struct compute_op *op, const struct compute_op
                                   struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const enum atl_code code =
-        compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Path, volume->volid, &info, err);
-    if (code != ATL_OK || info->snapshots != NULL)
-        return code;
+    ATL_TRY(
+        compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Path, volume->volid, &info, err));
+    if (info->snapshots != NULL)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "snapshot feature is not available for %s (%s)", volume->name,
                     volume->volid);
 }
@@ -108,14 +108,12 @@ static enum atl_code change_volume(struct compute_op *op, enum compute_volume_st
                                    const struct compute_op_volume *volume, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    enum atl_code code = ATL_OK;
     if (step == COMPUTE_VOLUME_DRAFT && !compute_ct_task_is_running(worker, worker->vmid))
         return ATL_OK;
     if (step == COMPUTE_VOLUME_DRAFT)
-        code = compute_ct_quiesce_images(worker, is_slot, atl_arena_strdup(&worker->arena, volume->name),
-                                         COMPUTE_CT_SYNC, err);
-    return code == ATL_OK ? compute_guest_snapshot_volume(op->guest, step, volume->volid, op->snapname, err)
-                          : code;
+        ATL_TRY(compute_ct_quiesce_images(worker, is_slot, atl_arena_strdup(&worker->arena, volume->name),
+                                          COMPUTE_CT_SYNC, err));
+    return compute_guest_snapshot_volume(op->guest, step, volume->volid, op->snapname, err);
 }
 
 static enum atl_code stop_container(struct compute_op *op, struct atl_error *err)
@@ -154,9 +152,7 @@ enum atl_code compute_ct_task_snapshot(struct atl_task *task, const uint8_t *spe
                                        struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    const enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     const char *name = worker.spec->snapname;
     const bool thaws = !compute_ct_is_frozen(&worker.host, worker.vmid);
     struct compute_ct_op ct =
@@ -182,9 +178,7 @@ enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, const uint8
                                               struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    const enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     const char *name = worker.spec->snapname;
     struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation,
                                             atl_arena_format(&worker.arena, "delete-snapshot %s %s", name,
@@ -207,15 +201,13 @@ enum atl_code compute_ct_task_roll_back(struct atl_task *task, const uint8_t *sp
                                         struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     struct compute_ct_op ct =
         compute_ct_op(&worker, &compute_rollback_operation,
                       atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname));
     ct.op.snapname = worker.spec->snapname;
-    code = compute_op_run(&ct.op, err);
-    return code == ATL_OK && worker.spec->restart ? compute_ct_start_guest(&worker, err) : code;
+    ATL_TRY(compute_op_run(&ct.op, err));
+    return worker.spec->restart ? compute_ct_start_guest(&worker, err) : ATL_OK;
 }
 
 enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *const *words,

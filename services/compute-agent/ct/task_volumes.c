@@ -59,9 +59,7 @@ static enum atl_code describe_undo(struct compute_ct_task *worker, const char **
                                    struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-    enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
     const char *journal = "undo-copy";
@@ -86,12 +84,11 @@ enum atl_code compute_ct_step_undo_copy(struct compute_ct_task *worker, char *co
     worker->guest.keep = keep;
     worker->guest.keep_count = count + listed;
     bool complete = false;
-    enum atl_code code = compute_guest_stop_volume_jobs(&worker->guest, err);
-    if (code == ATL_OK)
-        code = compute_guest_free_unreferenced(&worker->guest, &complete, err);
-    if (code == ATL_OK && !complete)
-        code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the copy of the volume cannot be removed yet");
-    return code == ATL_OK ? compute_ct_journal_write(worker, NULL, NULL, err) : code;
+    ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &complete, err));
+    if (!complete)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the copy of the volume cannot be removed yet");
+    return compute_ct_journal_write(worker, NULL, NULL, err);
 }
 
 /* The volume is listed as unused until it is gone. */
@@ -113,9 +110,9 @@ enum atl_code compute_ct_step_free(struct compute_ct_task *worker, char *const *
 static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    const enum atl_code code = compute_ct_check_move(&worker->doc, NULL, worker->spec->move_volume,
-                                                     compute_ct_task_is_running(worker, worker->vmid), err);
-    return code == ATL_OK ? describe_undo(worker, &((struct compute_ct_op *)op)->journal, err) : code;
+    ATL_TRY(compute_ct_check_move(&worker->doc, NULL, worker->spec->move_volume,
+                                  compute_ct_task_is_running(worker, worker->vmid), err));
+    return describe_undo(worker, &((struct compute_ct_op *)op)->journal, err);
 }
 
 static enum atl_code copy_volume(struct compute_op *op, Atoll__Storage__V1__CopyVolumeRequest *request,
@@ -209,8 +206,8 @@ static enum atl_code open_target(struct compute_ct_task *worker, uint32_t vmid,
                                  struct compute_ct_task *target, struct atl_error *err)
 {
     compute_ct_task_init_other(worker, vmid, target);
-    enum atl_code code = compute_ct_lock(&worker->host, vmid, NULL, NULL, &target->lock_fd, err);
-    return code == ATL_OK ? compute_ct_read_config(target, err) : code;
+    ATL_TRY(compute_ct_lock(&worker->host, vmid, NULL, NULL, &target->lock_fd, err));
+    return compute_ct_read_config(target, err);
 }
 
 /* Writes both files in one transaction. With a journal, both are locked. */
@@ -244,9 +241,7 @@ enum atl_code compute_ct_step_give(struct compute_ct_task *worker, char *const *
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task target = {.lock_fd = -1};
     const char *volume = words[3];
-    enum atl_code code = open_target(worker, (uint32_t)strtoul(words[1], NULL, 10), &target, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_target(worker, (uint32_t)strtoul(words[1], NULL, 10), &target, err));
     enum atl_code renamed = rename_volume(worker, words[0], target.vmid, &volume, err);
     bool is_refused = renamed == ATL_E_EXISTS || renamed == ATL_E_INVALID;
     if (renamed != ATL_OK && !is_refused)
@@ -255,8 +250,8 @@ enum atl_code compute_ct_step_give(struct compute_ct_task *worker, char *const *
     if (!is_refused)
         compute_ct_give_volume(&worker->doc, words[0], &target.doc, words[2], volume,
                                compute_ct_task_is_running(worker, target.vmid));
-    code = write_both(worker, &target, NULL, err);
-    return code == ATL_OK ? renamed : code;
+    ATL_TRY(write_both(worker, &target, NULL, err));
+    return renamed;
 }
 
 static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_error *err)
@@ -264,14 +259,10 @@ static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_
     const Atoll__Lxc__V1__MoveVolumeRequest *move = worker->spec->move_volume;
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task target = {.lock_fd = -1};
     const char *volume = NULL;
-    enum atl_code code = open_target(worker, move->target_vmid, &target, err);
-    if (code == ATL_OK)
-        code = compute_ct_check_move(&worker->doc, &target.doc, move,
-                                     compute_ct_task_is_running(worker, worker->vmid), err);
-    if (code == ATL_OK)
-        code = rename_volume(worker, move->volume, target.vmid, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_target(worker, move->target_vmid, &target, err));
+    ATL_TRY(compute_ct_check_move(&worker->doc, &target.doc, move,
+                                  compute_ct_task_is_running(worker, worker->vmid), err));
+    ATL_TRY(rename_volume(worker, move->volume, target.vmid, &volume, err));
     atl_task_log(worker->task, "%s becomes '%s' of CT %" PRIu32, move->volume, volume, target.vmid);
     const char *name = move->target_volume != NULL ? move->target_volume : move->volume;
     return write_both(worker, &target,
@@ -284,14 +275,10 @@ enum atl_code compute_ct_task_move_volume(struct atl_task *task, const uint8_t *
                                           struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     if (!worker.spec->move_volume->has_target_vmid)
         return move_to_storage(&worker, err);
-    code = lock_for_giving(&worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_for_giving(&worker, err));
     compute_crash_at_step(task, "ct-give-locked");
     return compute_ct_journal_run(&worker, err);
 }

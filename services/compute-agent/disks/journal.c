@@ -58,9 +58,9 @@ enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char
                                       struct atl_error *err)
 {
     Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(&worker->file);
-    enum atl_code code = compute_vm_write_note(worker, name, text, err);
-    if (code != ATL_OK || journal == NULL)
-        return code;
+    ATL_TRY(compute_vm_write_note(worker, name, text, err));
+    if (journal == NULL)
+        return ATL_OK;
     add_note(worker, journal, name);
     store_journal(worker, journal);
     return compute_vm_write_config(worker, err);

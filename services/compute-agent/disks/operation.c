@@ -50,28 +50,23 @@ enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
                                       const char **ret_volid, struct atl_error *err)
 {
     const Atoll__Storage__V1__CheckReply *status = NULL;
-    enum atl_code code = compute_guest_check_storage(&worker->guest, request->storage, NULL, &status, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_check_storage(&worker->guest, request->storage, NULL, &status, err));
     if (status->has_avail_bytes && status->avail_bytes < needed_bytes)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64
                         " MiB are free",
                         request->storage, needed_bytes >> 20, status->avail_bytes >> 20);
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
-    code = compute_guest_alloc_volume(&worker->guest, request, &volume, err);
-    if (code == ATL_OK)
-        *ret_volid = volume->volid;
-    return code;
+    ATL_TRY(compute_guest_alloc_volume(&worker->guest, request, &volume, err));
+    *ret_volid = volume->volid;
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_note_volumes(struct compute_vm_task *worker, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-    enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
     atl_buf_char(&text, '\n');
     for (char **kept = compute_cleanup_keep_list(list, &worker->arena, &(size_t){0}); *kept != NULL; kept++)
         atl_buf_printf(&text, "%s\n", *kept);
@@ -122,9 +117,7 @@ enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const ch
         all = (free_unless_named(worker, text, *volid) || is_restore) && all;
     if (new_ones && strstr(record, "\nend\n") != NULL) { /* without a complete record, every volume stays */
         const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-        enum atl_code code = compute_guest_list_volumes(&worker->guest, &list, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
         for (size_t i = 0; i < list->n_volume; i++) {
             const char *volid = list->volume[i]->volid;
             all =
@@ -151,29 +144,26 @@ static enum atl_code begin_operation(struct compute_op *op, struct atl_error *er
     struct compute_vm_task *worker = op->worker;
     enum compute_state state = COMPUTE_STOPPED;
     worker->passes_lock = worker->spec->operation->stale_lock;
-    enum atl_code code = compute_vm_lock_guest(worker, err);
-    if (code == ATL_OK && worker->spec->digest != NULL) {
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    if (worker->spec->digest != NULL) {
         char digest[ATL_DIGEST_SIZE];
         atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
-        code = atl_digest_check(digest, worker->spec->digest, err);
+        ATL_TRY(atl_digest_check(digest, worker->spec->digest, err));
     }
-    if (code == ATL_OK)
-        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state == COMPUTE_STOPPED)
-        return code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state == COMPUTE_STOPPED)
+        return ATL_OK;
     return compute_vm_write_note(worker, "state", state == COMPUTE_RUNNING ? "running" : "paused", err);
 }
 
 static enum atl_code lock_guest(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
-    enum atl_code code = op->operation->creates_volumes ? compute_vm_note_volumes(worker, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = compute_vm_write_note(worker, "locked", "1", err);
-    if (code != ATL_OK)
-        return code;
+    if (op->operation->creates_volumes)
+        ATL_TRY(compute_vm_note_volumes(worker, err));
+    ATL_TRY(compute_vm_write_note(worker, "locked", "1", err));
     compute_vm_journal_begin(worker, compute_op_name(op), op->operation->lock);
-    code = compute_vm_write_config(worker, err);
+    enum atl_code code = compute_vm_write_config(worker, err);
     compute_guest_release_lock(&worker->guest); /* other commands now fail at once */
     return code;
 }
@@ -183,9 +173,7 @@ static enum atl_code unlock_guest(struct compute_op *op, struct atl_error *err)
     struct compute_vm_task *worker = op->worker;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_file_write(&worker->file, &text);
-    enum atl_code code = compute_vm_free_leftovers(worker, text.data, op->operation->creates_volumes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_free_leftovers(worker, text.data, op->operation->creates_volumes, err));
     compute_op_crash_at(op, "freed");
     if (compute_guest_lock_is(worker->file.main->state->lock, op->operation->lock))
         worker->file.main->state->lock = NULL;
@@ -277,6 +265,6 @@ enum atl_code compute_vm_run_operation(struct atl_task *task, const uint8_t *spe
                                        const struct compute_operation *operation, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    return code == ATL_OK ? compute_vm_operate(&worker, operation, err) : code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    return compute_vm_operate(&worker, operation, err);
 }

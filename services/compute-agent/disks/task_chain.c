@@ -46,20 +46,20 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
                                 struct atl_error *err)
 {
     struct atl_error cause = {0};
-    enum atl_code code = read_domain(worker, &chain->xml, err);
-    if (code != ATL_OK || !compute_domain_has_qcow2(chain->xml))
-        return code;
-    code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &chain->info,
-                                     &cause);
+    ATL_TRY(read_domain(worker, &chain->xml, err));
+    if (!compute_domain_has_qcow2(chain->xml))
+        return ATL_OK;
+    enum atl_code code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid,
+                                                   &chain->info, &cause);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
     if (chain->info->snapshots == NULL || strcmp(chain->info->snapshots, "chain") != 0)
         return ATL_OK;
-    code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid, &chain->info,
-                                     err);
-    if (code == ATL_OK && chain->info->n_layers > 0)
+    ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid,
+                                      &chain->info, err));
+    if (chain->info->n_layers > 0)
         chain->target = compute_domain_target_of(chain->xml, chain->info->layers[0]->path, &worker->arena);
-    return code;
+    return ATL_OK;
 }
 
 static bool uses_layer(struct compute_vm_task *worker, const struct open_chain *chain, size_t at)
@@ -76,31 +76,30 @@ enum atl_code compute_vm_seal_layer(struct compute_vm_task *worker, const struct
     COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
     struct open_chain chain = {0};
     const char *name = NULL;
-    enum atl_code code = find_chain(worker, disk->volid, &chain, err);
-    if (code != ATL_OK || chain.target == NULL)
-        return code;
-    code = compute_qmp_find_node(worker, disk->name, &name, err);
-    if (code == ATL_OK)
-        code = compute_qmp_list_nodes(worker, &nodes, err);
-    for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++) {
+    ATL_TRY(find_chain(worker, disk->volid, &chain, err));
+    if (chain.target == NULL)
+        return ATL_OK;
+    ATL_TRY(compute_qmp_find_node(worker, disk->name, &name, err));
+    ATL_TRY(compute_qmp_list_nodes(worker, &nodes, err));
+    for (size_t i = 0; i < compute_json_count(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
         struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
         if (strcmp(compute_json_text(node, "node-name"), name) != 0)
             continue;
-        for (size_t k = 0; code == ATL_OK && k < compute_json_count(bitmaps); k++)
-            code = compute_vm_remove_bitmap(
-                worker, name, compute_json_text(json_object_array_get_idx(bitmaps, k), "name"), err);
+        for (size_t k = 0; k < compute_json_count(bitmaps); k++)
+            ATL_TRY(compute_vm_remove_bitmap(
+                worker, name, compute_json_text(json_object_array_get_idx(bitmaps, k), "name"), err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char *volid,
                                       struct atl_error *err)
 {
     struct open_chain chain = {0};
-    const enum atl_code code = find_chain(worker, volid, &chain, err);
-    if (code != ATL_OK || chain.target == NULL)
-        return code;
+    ATL_TRY(find_chain(worker, volid, &chain, err));
+    if (chain.target == NULL)
+        return ATL_OK;
     const size_t count = chain.info->n_layers;
     if (count < 2 || !uses_layer(worker, &chain, count - 2) || uses_layer(worker, &chain, count - 1))
         return atl_fail(err, ATL_E_STATE, NULL,
@@ -184,10 +183,10 @@ static enum atl_code end_job(struct compute_vm_task *worker, struct open_chain *
     if (driver->mirror_progress(worker->hypervisor, worker->spec->vmid, chain->target, &done, NULL) !=
         ATL_E_ABSENT)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the merge does not end");
-    const enum atl_code code = read_domain(worker, &chain->xml, err);
-    if (code == ATL_OK && !uses_layer(worker, chain, 0))
+    ATL_TRY(read_domain(worker, &chain->xml, err));
+    if (!uses_layer(worker, chain, 0))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the guest has stopped during the merge");
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code mark_merged(struct compute_vm_task *worker, const char *path, struct atl_error *err)
@@ -214,9 +213,9 @@ static size_t find_layer(const struct open_chain *chain, const char *snapshot)
 static enum atl_code settle_layer(struct compute_vm_task *worker, struct open_chain *chain, size_t at,
                                   struct atl_error *err)
 {
-    const enum atl_code code = end_job(worker, chain, err);
-    if (code != ATL_OK || uses_layer(worker, chain, at) || at + 1 != chain->info->n_layers)
-        return code;
+    ATL_TRY(end_job(worker, chain, err));
+    if (uses_layer(worker, chain, at) || at + 1 != chain->info->n_layers)
+        return ATL_OK;
     return mark_merged(worker, chain->info->layers[at]->path, err);
 }
 

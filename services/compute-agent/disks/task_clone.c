@@ -178,9 +178,7 @@ static enum atl_code link_disk(struct clone_op *op, const struct compute_disk *d
         if (code != ATL_E_INVALID)
             return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
     }
-    const enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     /* A job may replace or delete its replica at any time, so no clone may depend on one. */
     if (info->linkable && (info->shared || worker->guest.storage_node == NULL))
         return compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, err);
@@ -198,9 +196,10 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
     struct compute_vm_task *worker = op->worker;
     const bool is_data = disk->role == COMPUTE_DISK_DATA;
     *ret_volid = NULL;
-    const enum atl_code code = is_data && !op->request->full ? link_disk(op, disk, ret_volid, err) : ATL_OK;
-    if (code != ATL_OK || *ret_volid != NULL)
-        return code;
+    if (is_data && !op->request->full)
+        ATL_TRY(link_disk(op, disk, ret_volid, err));
+    if (*ret_volid != NULL)
+        return ATL_OK;
     request->format = is_data ? op->request->format : NULL;
     pb_storage_copy_volume_request_set_purpose(request, "images");
     return op->live && is_data ? compute_vm_start_mirror(worker, disk, request, ret_volid, err)
@@ -221,11 +220,10 @@ static enum atl_code add_disk(struct compute_clone *clone, const struct compute_
     if (strstr(disk->volid, "-cloudinit.qcow2") != NULL)
         pb_storage_alloc_request_set_format(&request, "qcow2");
     pb_storage_alloc_request_set_format_is_wish(&request, true);
-    enum atl_code code = disk->role == COMPUTE_DISK_CLOUDINIT
-                             ? compute_vm_alloc_volume(op->worker, &request, 0, &volid, err)
-                             : copy_disk(op, disk, copy, &volid, err);
-    if (code != ATL_OK)
-        return code;
+    if (disk->role == COMPUTE_DISK_CLOUDINIT)
+        ATL_TRY(compute_vm_alloc_volume(op->worker, &request, 0, &volid, err));
+    else
+        ATL_TRY(copy_disk(op, disk, copy, &volid, err));
     compute_disk_set_volume(disk, volid, &op->worker->arena);
     atl_task_log(op->worker->task, "%s: created volume '%s'", disk->name, volid);
     compute_crash_at_step(op->worker->task, "vm-clone-disk");
@@ -279,12 +277,8 @@ static enum atl_code use_replica(struct compute_clone *clone, const struct atl_e
     struct compute_vm_task *worker = op->worker;
     if (!worker->file.main->config->template_)
         return atl_fail(err, cause->code, cause->field, "%s", cause->text);
-    enum atl_code code = ATL_OK;
-    for (const struct compute_clone_volume *volume = list_volumes(clone);
-         code == ATL_OK && volume->name != NULL; volume++)
-        code = check_replica(op, volume, err);
-    if (code != ATL_OK)
-        return code;
+    for (const struct compute_clone_volume *volume = list_volumes(clone); volume->name != NULL; volume++)
+        ATL_TRY(check_replica(op, volume, err));
     atl_task_log(worker->task, "node '%s' copies the disks from its replica of the template", clone->target);
     worker->guest.storage_node = clone->guest->storage_node = clone->target;
     return compute_vm_write_note(worker, "storage-node", clone->target, err);
@@ -383,9 +377,7 @@ enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, 
                                     struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init_offline(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init_offline(&worker, task, spec, size, err));
     const Atoll__Qemu__V1__Operation *request = worker.spec->operation;
     struct compute_vm_task clone = as_clone(&worker);
     struct clone_op op = {.clone = {.hooks = &hooks,
@@ -399,7 +391,8 @@ enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, 
                           .request = request,
                           .readers = -1};
     struct atl_error error = {0};
-    code = worker.spec->upid != NULL ? undo_clone(&worker, &clone, err) : compute_clone_run(&op.clone, err);
+    enum atl_code code =
+        worker.spec->upid != NULL ? undo_clone(&worker, &clone, err) : compute_clone_run(&op.clone, err);
     if (code != ATL_OK && worker.spec->upid == NULL && undo_clone(&worker, &clone, &error) != ATL_OK)
         atl_task_warn(task, "VM %" PRIu32 " stays locked (clone): %s", clone.guest.vmid, error.text);
     atl_close_ptr(&op.readers);

@@ -43,9 +43,7 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
         return ATL_OK;
     }
     /* The note comes first: a freeze that fails may still take effect. */
-    enum atl_code code = compute_vm_write_note(worker, "frozen", "1", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_write_note(worker, "frozen", "1", err));
     if (ask_agent(worker, "guest-fsfreeze-freeze", FREEZE_S, &error) == ATL_OK)
         atl_task_log(worker->task, "froze the guest's file systems");
     else
@@ -79,10 +77,10 @@ enum atl_code compute_vm_thaw(struct compute_vm_task *worker, struct atl_error *
     /* After a save, QEMU takes its disks back only when the guest continues. */
     if (was_paused && compute_vm_read_note(worker, "saving")[0] == '\0')
         return ATL_OK;
-    enum atl_code code = compute_qmp_cancel_and_resume(worker, err);
-    if (code == ATL_OK && was_paused)
-        code = worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
-    if (code == ATL_OK && compute_vm_read_note(worker, "frozen")[0] != '\0')
+    ATL_TRY(compute_qmp_cancel_and_resume(worker, err));
+    if (was_paused)
+        ATL_TRY(worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err));
+    if (compute_vm_read_note(worker, "frozen")[0] != '\0')
         thaw_file_systems(worker);
-    return code;
+    return ATL_OK;
 }

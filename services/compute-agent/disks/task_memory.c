@@ -53,11 +53,10 @@ static enum atl_code wait_for_migration(struct compute_vm_task *worker, struct a
     bool paused = false;
     for (;;) {
         struct compute_qmp_migration state;
-        enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
-        if (code == ATL_OK)
-            code = compute_qmp_read_migration(worker, &state, err);
-        if (code != ATL_OK || strcmp(state.status, "completed") == 0)
-            return code;
+        ATL_TRY(compute_guest_renew_lock(&worker->guest, err));
+        ATL_TRY(compute_qmp_read_migration(worker, &state, err));
+        if (strcmp(state.status, "completed") == 0)
+            return ATL_OK;
         if (strcmp(state.status, "failed") == 0 || strcmp(state.status, "cancelled") == 0)
             return atl_fail(err, ATL_E_IO, NULL, "cannot save the memory: %s", state.error);
         if (state.total > 0)
@@ -117,9 +116,7 @@ static enum atl_code open_volume(struct compute_vm_task *worker, const char *vol
                                  const char **ret_path, struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    enum atl_code code = compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_prepare_volume(&worker->guest, volid, NULL, &info, err));
     *ret_path = info->path;
     *ret_fd = open(info->path, access | O_CLOEXEC);
     return *ret_fd >= 0 ? ATL_OK
@@ -145,15 +142,10 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     pb_storage_alloc_request_set_purpose(&request, "images");
     pb_storage_alloc_request_set_format(&request, "raw");
     pb_storage_alloc_request_set_may_be_dirty(&request, true);
-    enum atl_code code = worker->driver->domain(worker->hypervisor, request.vmid, &xml, err);
-    if (code == ATL_OK)
-        code = compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err);
-    if (code == ATL_OK)
-        code = open_volume(worker, volid, O_WRONLY, &fd, &path, err);
-    if (code == ATL_OK)
-        code = compute_vm_write_note(worker, "saving", "1", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker->driver->domain(worker->hypervisor, request.vmid, &xml, err));
+    ATL_TRY(compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err));
+    ATL_TRY(open_volume(worker, volid, O_WRONLY, &fd, &path, err));
+    ATL_TRY(compute_vm_write_note(worker, "saving", "1", err));
     const char *plain = compute_memory_domain(xml, &worker->arena);
     compute_memory_header(plain, &header);
     if (!atl_write_all(fd, header.data, header.length))
@@ -170,10 +162,10 @@ enum atl_code compute_vm_sync_memory(struct compute_vm_task *worker, const char 
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
     const char *path = NULL;
-    enum atl_code code = open_volume(worker, volid, O_WRONLY, &fd, &path, err);
-    if (code == ATL_OK && fdatasync(fd) < 0)
+    ATL_TRY(open_volume(worker, volid, O_WRONLY, &fd, &path, err));
+    if (fdatasync(fd) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", volid, strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* libvirt runs the XML as root, and a user can attach the volume to a guest. Hence the digest. */
@@ -185,11 +177,8 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
     ATL_CLOSE_AT_EXIT int fd = -1;
     const char *path = NULL;
     char digest[ATL_DIGEST_SIZE];
-    enum atl_code code = compute_vm_check_live_support(worker, err);
-    if (code == ATL_OK)
-        code = open_volume(worker, saved->state->vmstate, O_RDONLY, &fd, &path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_check_live_support(worker, err));
+    ATL_TRY(open_volume(worker, saved->state->vmstate, O_RDONLY, &fd, &path, err));
     if (pread(fd, xml, COMPUTE_MEMORY_HEADER_MAX, COMPUTE_MEMORY_XML_AT) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", saved->state->vmstate, strerror(errno));
     atl_digest(xml, strlen(xml), digest);
@@ -221,8 +210,8 @@ static enum atl_code check_hibernation(struct compute_op *op, struct atl_error *
         return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " not running", worker->spec->vmid);
     const char *const old[] = {worker->file.main->state->vmstate, NULL};
     worker->file.main->state->vmstate = NULL;
-    enum atl_code code = compute_vm_check_live_support(worker, err);
-    return code == ATL_OK ? compute_vm_note_dropped(worker, old, err) : code;
+    ATL_TRY(compute_vm_check_live_support(worker, err));
+    return compute_vm_note_dropped(worker, old, err);
 }
 
 static enum atl_code hibernate(struct compute_op *op, struct atl_error *err)
@@ -280,8 +269,8 @@ enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct a
 enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err)
 {
     worker->memory = worker->file.main->state->vmstate != NULL ? worker->file.main : NULL;
-    enum atl_code code = compute_vm_is_active(worker) ? ATL_OK : compute_vm_start_guest(worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_discard_memory(worker, err);
-    return code == ATL_OK ? compute_qmp_cancel_and_resume(worker, err) : code;
+    if (!compute_vm_is_active(worker))
+        ATL_TRY(compute_vm_start_guest(worker, err));
+    ATL_TRY(compute_vm_discard_memory(worker, err));
+    return compute_qmp_cancel_and_resume(worker, err);
 }

@@ -37,9 +37,7 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
 {
     Atoll__Storage__V1__AllocRequest alloc = pb_storage_alloc_request();
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    enum atl_code code = compute_vm_volume_info(worker, disk->volid, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     alloc.storage = request->storage;
     alloc.vmid = request->vmid;
     alloc.purpose = request->purpose;
@@ -54,13 +52,10 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
         atl_task_log(worker->task,
                      "%s: the copy takes the disk's full size; discard=on or qcow2 keep it sparse",
                      disk->name);
-    code =
-        compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err);
+    ATL_TRY(
+        compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err));
     struct compute_volume volume = {0};
-    if (code == ATL_OK)
-        code = prepare_target(worker, *ret_volid, request->vmid, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(prepare_target(worker, *ret_volid, request->vmid, &volume, err));
     volume.slice_bytes =
         volume.size_bytes > info->size_bytes ? info->size_bytes : 0; /* the storage has rounded it up */
     const struct compute_mirror mirror = {.target = target_of(worker, disk->name),
@@ -76,12 +71,11 @@ enum atl_code compute_vm_wait_for_mirror(struct compute_vm_task *worker, const c
     const char *target = target_of(worker, drive);
     for (;;) {
         double done = 0;
-        enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
-        if (code == ATL_OK)
-            code = worker->driver->volumes->mirror_progress(worker->hypervisor, worker->spec->vmid, target,
-                                                            &done, err);
-        if (code != ATL_OK || done >= 1)
-            return code;
+        ATL_TRY(compute_guest_renew_lock(&worker->guest, err));
+        ATL_TRY(worker->driver->volumes->mirror_progress(worker->hypervisor, worker->spec->vmid, target,
+                                                         &done, err));
+        if (done >= 1)
+            return ATL_OK;
         atl_task_progress(worker->task, done, "%s: mirroring", drive);
         atl_task_pause(worker->task, poll_period);
     }

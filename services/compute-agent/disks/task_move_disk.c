@@ -55,13 +55,10 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     if (disk == NULL)
         return fail_absent(worker, err);
     const bool deletes = move->delete_source && !atl_volid_is_lun(disk->volid);
-    enum atl_code code = check_disk(worker, disk, deletes, err);
-    if (code == ATL_OK)
-        code = compute_vm_volume_info(worker, disk->volid, &info, err);
-    if (code == ATL_OK && deletes)
-        code = compute_guest_check_no_clones(&worker->guest, disk->volid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_disk(worker, disk, deletes, err));
+    ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
+    if (deletes)
+        ATL_TRY(compute_guest_check_no_clones(&worker->guest, disk->volid, err));
     const char *prefix = atl_arena_format(&worker->arena, "%s:", worker->spec->storage);
     if (strncmp(disk->volid, prefix, strlen(prefix)) == 0 && info->parent == NULL &&
         (move->format == NULL || strcmp(move->format, info->format) == 0))
@@ -69,10 +66,10 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     if (is_in_use(worker, disk) && disk->role == COMPUTE_DISK_FIRMWARE)
         return atl_fail(err, ATL_E_STATE, "disk", "%s cannot move while the guest runs", disk->name);
     if (is_in_use(worker, disk))
-        code = compute_vm_check_live_support(worker, err);
-    if (code == ATL_OK && deletes)
-        code = compute_vm_note_dropped(worker, (const char *const[]){disk->volid, NULL}, err);
-    return code;
+        ATL_TRY(compute_vm_check_live_support(worker, err));
+    if (deletes)
+        ATL_TRY(compute_vm_note_dropped(worker, (const char *const[]){disk->volid, NULL}, err));
+    return ATL_OK;
 }
 
 static enum atl_code commit_move(struct compute_op *op, const char *volid, struct atl_error *err)
@@ -115,16 +112,16 @@ static enum atl_code copy_disk(struct compute_op *op, Atoll__Storage__V1__CopyVo
     if (disk->role == COMPUTE_DISK_FIRMWARE) /* libvirt and swtpm read only raw files */
         pb_storage_copy_volume_request_set_format(request, "raw");
     pb_storage_copy_volume_request_set_purpose(request, "images");
-    enum atl_code code = is_in_use(worker, disk)
-                             ? mirror_disk(worker, disk, request, ret_volid, err)
-                             : compute_guest_copy_volume(&worker->guest, request, ret_volid, err);
-    if (code != ATL_OK || !worker->file.main->config->template_ || disk->role == COMPUTE_DISK_UNUSED)
-        return code;
-    code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Template, *ret_volid, &base,
-                                     err);
-    if (code == ATL_OK)
-        *ret_volid = base->volid;
-    return code;
+    if (is_in_use(worker, disk))
+        ATL_TRY(mirror_disk(worker, disk, request, ret_volid, err));
+    else
+        ATL_TRY(compute_guest_copy_volume(&worker->guest, request, ret_volid, err));
+    if (!worker->file.main->config->template_ || disk->role == COMPUTE_DISK_UNUSED)
+        return ATL_OK;
+    ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Template, *ret_volid, &base,
+                                      err));
+    *ret_volid = base->volid;
+    return ATL_OK;
 }
 
 /* Only QEMU knows whether it has switched to the new volume. */
@@ -134,11 +131,11 @@ static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
     const char *volid = compute_vm_read_note(worker, "pivot");
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     ATL_FREE_AT_EXIT char *xml = NULL;
-    enum atl_code code = compute_vm_cancel_mirrors(worker, err);
-    if (code != ATL_OK || volid[0] == '\0' ||
-        atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
-        return code;
-    code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, err);
+    ATL_TRY(compute_vm_cancel_mirrors(worker, err));
+    if (volid[0] == '\0' || atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
+        return ATL_OK;
+    enum atl_code code =
+        compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
     code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
@@ -183,22 +180,14 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
     enum compute_state state = COMPUTE_STOPPED;
     struct compute_file file;
     char digest[ATL_DIGEST_SIZE];
-    enum atl_code code = compute_guest_read_file(target, err);
-    if (code == ATL_OK)
-        code = compute_file_read(target->file.bytes, target->file.size, &worker->arena, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_read_file(target, err));
+    ATL_TRY(compute_file_read(target->file.bytes, target->file.size, &worker->arena, &file, err));
     atl_digest(target->file.bytes, target->file.size, digest);
-    code = atl_digest_check(digest, move->target_digest, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code == ATL_OK)
-        code = worker->driver->state(worker->hypervisor, target->vmid, &state, err);
-    if (code == ATL_OK)
-        code = compute_file_take_disk(&file, name, worker->file.main->config, worker->spec->disk, volid,
-                                      state != COMPUTE_STOPPED, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(digest, move->target_digest, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
+    ATL_TRY(worker->driver->state(worker->hypervisor, target->vmid, &state, err));
+    ATL_TRY(compute_file_take_disk(&file, name, worker->file.main->config, worker->spec->disk, volid,
+                                   state != COMPUTE_STOPPED, err));
     if (compute_setting_given(file.pending->config, name))
         atl_task_log(worker->task, "VM %" PRIu32 " is running; it gets %s at its next start", target->vmid,
                      name);
@@ -216,8 +205,8 @@ static enum atl_code check_handover(struct compute_op *op, struct atl_error *err
         return atl_fail(err, ATL_E_STATE, "disk", "the running guest uses %s; detach it first", disk->name);
     if (worker->file.main->config->protection)
         return atl_fail(err, ATL_E_STATE, "disk", "can't remove %s - protection mode enabled", disk->name);
-    enum atl_code code = check_disk(worker, disk, true, err);
-    return code == ATL_OK ? compute_guest_check_no_clones(&worker->guest, disk->volid, err) : code;
+    ATL_TRY(check_disk(worker, disk, true, err));
+    return compute_guest_check_no_clones(&worker->guest, disk->volid, err);
 }
 
 static enum atl_code commit_handover(struct compute_vm_task *worker, const struct compute_guest_task *target,
@@ -281,9 +270,7 @@ enum atl_code compute_vm_task_move_disk(struct atl_task *task, const uint8_t *sp
                                         struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
     return compute_vm_operate(
         &worker,
         worker.spec->operation->newid != 0 ? &compute_vm_handover_operation : &compute_move_operation, err);

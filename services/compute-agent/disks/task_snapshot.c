@@ -34,9 +34,9 @@ static enum atl_code find_open_image(struct compute_vm_task *worker, const char 
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (disk->role != COMPUTE_DISK_DATA || !atl_volid_same(disk->volid, volid))
             continue;
-        enum atl_code code = inspect(worker, volid, &info, err);
-        if (code != ATL_OK || info->snapshots == NULL || strcmp(info->snapshots, "internal") != 0)
-            return code;
+        ATL_TRY(inspect(worker, volid, &info, err));
+        if (info->snapshots == NULL || strcmp(info->snapshots, "internal") != 0)
+            return ATL_OK;
         return compute_qmp_find_node(worker, disk->name, ret_node, err);
     }
     return ATL_OK;
@@ -56,15 +56,12 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
 {
     struct atl_error error = {0};
     const char *node = NULL;
-    enum atl_code code = find_open_image(worker, volid, &node, err);
-    if (code == ATL_OK)
-        code = compute_vm_merge_layer(worker, volid, snapshot_name(worker), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_open_image(worker, volid, &node, err));
+    ATL_TRY(compute_vm_merge_layer(worker, volid, snapshot_name(worker), err));
     if (node == NULL)
         return compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, volid,
                                              snapshot_name(worker), err);
-    code = run_in_qemu(worker, "blockdev-snapshot-delete-internal-sync", node, &error);
+    enum atl_code code = run_in_qemu(worker, "blockdev-snapshot-delete-internal-sync", node, &error);
     if (code == ATL_OK || strstr(error.text, "does not exist") != NULL)
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
@@ -75,14 +72,12 @@ static enum atl_code settle_layers(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
     const struct atl_section *section = compute_op_find_snapshot(op);
-    enum atl_code code = ATL_OK;
     if (section == NULL || !compute_vm_has_layers(worker))
         return ATL_OK;
-    for (const struct compute_disk *disk = disks_of(worker, section); code == ATL_OK && disk->name != NULL;
-         disk++)
+    for (const struct compute_disk *disk = disks_of(worker, section); disk->name != NULL; disk++)
         if (disk->role == COMPUTE_DISK_DATA && atl_volid_owner(disk->volid) == worker->spec->vmid)
-            code = compute_vm_settle_layer(worker, disk->volid, snapshot_name(worker), err);
-    return code == ATL_OK ? compute_vm_thaw(worker, err) : code;
+            ATL_TRY(compute_vm_settle_layer(worker, disk->volid, snapshot_name(worker), err));
+    return compute_vm_thaw(worker, err);
 }
 
 static enum atl_code plan_deletion(struct compute_op *op, struct atl_error *err)
@@ -109,9 +104,7 @@ static enum atl_code check_disk(struct compute_op *op, const struct compute_op_v
     const char *reason =
         atl_volid_is_lun(disk->volid) ? "is a LUN, which has no snapshots" : "does not belong to this guest";
     if (atl_volid_owner(disk->volid) == worker->spec->vmid) {
-        enum atl_code code = inspect(worker, disk->volid, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(inspect(worker, disk->volid, &info, err));
         if (info->snapshots == NULL || strcmp(info->snapshots, "native") != 0)
             op->has_non_native = true;
         bool is_transient = disk->drive != NULL && disk->drive->snapshot;
@@ -133,10 +126,10 @@ static enum atl_code check_snapshot(struct compute_op *op, struct atl_error *err
     const struct compute_snapshots snapshots = compute_file_snapshots(&worker->file);
     if (worker->file.main->config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "you can't take a snapshot if it's a template");
-    enum atl_code code = compute_snapshots_check_name(&snapshots, snapshot_name(worker), err);
-    if (code == ATL_OK && worker->spec->operation->vmstate && compute_vm_is_active(worker))
-        code = compute_vm_check_live_support(worker, err);
-    return code;
+    ATL_TRY(compute_snapshots_check_name(&snapshots, snapshot_name(worker), err));
+    if (worker->spec->operation->vmstate && compute_vm_is_active(worker))
+        ATL_TRY(compute_vm_check_live_support(worker, err));
+    return ATL_OK;
 }
 
 /* QEMU has then given up its disks, so the storage takes all snapshots. */
@@ -151,7 +144,6 @@ static enum atl_code change_disk(struct compute_op *op, enum compute_volume_step
     struct compute_vm_task *worker = op->worker;
     const struct compute_disk *disk = volume->setting;
     const char *node = NULL;
-    enum atl_code code = ATL_OK;
     if (step == COMPUTE_VOLUME_DELETE_SNAPSHOT)
         return delete_on_disk(worker, disk->volid, err);
     /* A native snapshot needs neither a draft nor QEMU, so a frozen guest waits for no other request. */
@@ -160,13 +152,13 @@ static enum atl_code change_disk(struct compute_op *op, enum compute_volume_step
                    ? ATL_OK
                    : compute_guest_snapshot_volume(&worker->guest, step, disk->volid, op->snapname, err);
     if (step == COMPUTE_VOLUME_SNAPSHOT && !has_saved_memory(worker))
-        code = find_open_image(worker, disk->volid, &node, err);
-    if (code == ATL_OK && node != NULL)
-        code = run_in_qemu(worker, "blockdev-snapshot-internal-sync", node, err);
-    else if (code == ATL_OK)
-        code = compute_guest_snapshot_volume(&worker->guest, step, disk->volid, op->snapname, err);
-    if (code != ATL_OK || disk->role != COMPUTE_DISK_DATA)
-        return code;
+        ATL_TRY(find_open_image(worker, disk->volid, &node, err));
+    if (node != NULL)
+        ATL_TRY(run_in_qemu(worker, "blockdev-snapshot-internal-sync", node, err));
+    else
+        ATL_TRY(compute_guest_snapshot_volume(&worker->guest, step, disk->volid, op->snapname, err));
+    if (disk->role != COMPUTE_DISK_DATA)
+        return ATL_OK;
     return step == COMPUTE_VOLUME_DRAFT ? compute_vm_seal_layer(worker, disk, err)
                                         : compute_vm_switch_layer(worker, disk->volid, err);
 }
@@ -183,8 +175,8 @@ static enum atl_code hold_guest(struct compute_op *op, struct atl_error *err)
         return compute_vm_save_memory(worker, op->snapname, snapshot_settings(op), err);
     if (strcmp(compute_vm_read_note(worker, "state"), "running") != 0 || worker->driver->qmp == NULL)
         return ATL_OK;
-    enum atl_code code = compute_vm_freeze(worker, err);
-    return code == ATL_OK ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : code;
+    ATL_TRY(compute_vm_freeze(worker, err));
+    return worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
 }
 
 static enum atl_code release_guest(struct compute_op *op, struct atl_error *err)
@@ -262,11 +254,11 @@ static enum atl_code start_after_rollback(struct compute_vm_task *worker, struct
     else if (has_memory)
         worker->memory = saved;
     worker->passes_lock = NULL;
-    enum atl_code code = compute_vm_lock_guest(worker, err);
-    if (code != ATL_OK || compute_vm_is_active(worker))
-        return code;
-    code = compute_vm_start_guest(worker, err);
-    return code == ATL_OK && worker->memory != NULL ? compute_qmp_resume_and_announce(worker, err) : code;
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    if (compute_vm_is_active(worker))
+        return ATL_OK;
+    ATL_TRY(compute_vm_start_guest(worker, err));
+    return worker->memory != NULL ? compute_qmp_resume_and_announce(worker, err) : ATL_OK;
 }
 
 /* --- the tasks --- */
@@ -289,9 +281,7 @@ enum atl_code compute_vm_task_snapshot(struct atl_task *task, const uint8_t *spe
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_operation operation = compute_snapshot_operation;
-    const enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
     /* Only the memory needs a volume. The search for new volumes lists all storages twice. */
     operation.creates_volumes = worker.spec->operation->vmstate;
     return compute_vm_operate(&worker, &operation, err);
@@ -307,8 +297,7 @@ enum atl_code compute_vm_task_rollback(struct atl_task *task, const uint8_t *spe
                                        struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_vm_operate(&worker, &compute_rollback_operation, err);
-    return code == ATL_OK && worker.spec->upid == NULL ? start_after_rollback(&worker, err) : code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_operate(&worker, &compute_rollback_operation, err));
+    return worker.spec->upid == NULL ? start_after_rollback(&worker, err) : ATL_OK;
 }

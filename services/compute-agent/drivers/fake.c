@@ -94,8 +94,8 @@ static enum atl_code fake_start(void *self, uint32_t vmid, const char *xml, bool
     atl_assert(xml != NULL);
     const struct compute_fake guest = {
         .vmid = vmid, .state = paused ? COMPUTE_PAUSED : COMPUTE_RUNNING, .started = (int64_t)time(NULL)};
-    enum atl_code code = compute_fakes_fault(&fake->guests, "start", vmid, err);
-    return code == ATL_OK ? compute_fakes_save(&fake->guests, &guest, err) : code;
+    ATL_TRY(compute_fakes_fault(&fake->guests, "start", vmid, err));
+    return compute_fakes_save(&fake->guests, &guest, err);
 }
 
 static enum atl_code fake_stop(void *self, uint32_t vmid, struct atl_error *err)
@@ -129,9 +129,7 @@ static enum atl_code fake_agent(void *self, uint32_t vmid, const char *command, 
 {
     struct compute_fake guest;
     (void)timeout_s;
-    enum atl_code code = get_running_guest(self, "agent", vmid, &guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(get_running_guest(self, "agent", vmid, &guest, err));
     if (strstr(command, "guest-ping") == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "guest agent: a simulated guest supports only ping");
     *ret_answer = atl_strdup("{\"return\":{}}");
@@ -142,10 +140,9 @@ static enum atl_code fake_monitor(void *self, uint32_t vmid, const char *command
                                   struct atl_error *err)
 {
     struct compute_fake guest;
-    enum atl_code code = get_running_guest(self, "agent", vmid, &guest, err);
-    if (code == ATL_OK)
-        *ret_answer = atl_format("simulated: %s", command);
-    return code;
+    ATL_TRY(get_running_guest(self, "agent", vmid, &guest, err));
+    *ret_answer = atl_format("simulated: %s", command);
+    return ATL_OK;
 }
 
 static enum atl_code fake_resize(void *self, uint32_t vmid, const char *target, uint64_t size_bytes,

@@ -43,8 +43,8 @@ enum atl_code compute_fakes_create(const char *folder, uint32_t first, uint32_t 
         atl_format("%" PRIu32 " %" PRIu32 " %" PRId64 "\n", first, count, (int64_t)time(NULL));
     if (mkdir(folder, 0750) != 0 && errno != EEXIST)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", folder, strerror(errno));
-    enum atl_code code = write_text(path, text, err);
-    return code == ATL_OK ? compute_fakes_open(folder, ret_fakes, err) : code;
+    ATL_TRY(write_text(path, text, err));
+    return compute_fakes_open(folder, ret_fakes, err);
 }
 
 enum atl_code compute_fakes_open(const char *folder, struct compute_fakes *ret_fakes, struct atl_error *err)
@@ -171,9 +171,7 @@ enum atl_code compute_fakes_list(const struct compute_fakes *fakes, struct atl_a
 {
     struct compute_fake *files = NULL;
     size_t file_count = 0;
-    enum atl_code code = list_files(fakes, arena, &files, &file_count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_files(fakes, arena, &files, &file_count, err));
     struct compute_fake *rows = atl_arena_array(arena, struct compute_fake, file_count + fakes->count + 1);
     size_t count = 0;
     size_t at = 0;

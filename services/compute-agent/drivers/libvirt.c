@@ -346,9 +346,7 @@ static enum atl_code control_guest(struct libvirt *libvirt, uint32_t vmid, enum 
                                    const char *what, struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(libvirt, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(libvirt, vmid, &domain, err));
     return control_domain(domain, action) < 0 ? libvirt_fail(err, what) : ATL_OK;
 }
 
@@ -395,10 +393,10 @@ static enum atl_code libvirt_shutdown(void *self, uint32_t vmid, bool agent, str
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_FREE_AT_EXIT char *answer = NULL;
     struct atl_error error = {0};
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK || virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_GUEST_AGENT) == 0)
-        return code;
-    code = libvirt_fail(&error, "shutdown failed");
+    ATL_TRY(find_domain(self, vmid, &domain, err));
+    if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_GUEST_AGENT) == 0)
+        return ATL_OK;
+    enum atl_code code = libvirt_fail(&error, "shutdown failed");
     const char *path = find_serial_agent(domain, &arena);
     if (path != NULL) /* the agent answers this command only if it fails */
         code = compute_serial_agent_wait(path, "{\"execute\":\"guest-shutdown\"}", 2, &answer, &error);
@@ -428,9 +426,7 @@ static enum atl_code libvirt_agent(void *self, uint32_t vmid, const char *comman
                                    char **ret_answer, struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     char *answer = virDomainQemuAgentCommand(domain, command, timeout_s, 0);
     if (answer != NULL) {
         *ret_answer = answer;
@@ -438,7 +434,7 @@ static enum atl_code libvirt_agent(void *self, uint32_t vmid, const char *comman
     }
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
-    code = libvirt_fail(&error, "guest agent");
+    enum atl_code code = libvirt_fail(&error, "guest agent");
     const char *path = find_serial_agent(domain, &arena);
     return path != NULL ? compute_serial_agent_wait(path, command, timeout_s, ret_answer, err)
                         : atl_fail(err, code, NULL, "%s", error.text);
@@ -449,9 +445,7 @@ static enum atl_code monitor_command(void *self, uint32_t vmid, const char *comm
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
     char *answer = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     if (virDomainQemuMonitorCommand(domain, command, &answer, flags) < 0)
         return libvirt_fail(err, "monitor");
     *ret_answer = answer;
@@ -473,9 +467,7 @@ static enum atl_code libvirt_qmp(void *self, uint32_t vmid, const char *command,
 static enum atl_code libvirt_domain(void *self, uint32_t vmid, char **ret_xml, struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     char *xml = virDomainGetXMLDesc(domain, VIR_DOMAIN_XML_SECURE | VIR_DOMAIN_XML_MIGRATABLE);
     if (xml == NULL)
         return libvirt_fail(err, "cannot read the guest's domain");
@@ -487,9 +479,7 @@ static enum atl_code libvirt_resize(void *self, uint32_t vmid, const char *targe
                                     struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     if (virDomainBlockResize(domain, target, size_bytes, VIR_DOMAIN_BLOCK_RESIZE_BYTES) < 0)
         return libvirt_fail(err, "resize failed");
     return ATL_OK;
@@ -500,9 +490,7 @@ static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_devi
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
     int result = -1;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     if (action == COMPUTE_ATTACH)
         result = virDomainAttachDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
     else if (action == COMPUTE_DETACH)
@@ -517,9 +505,7 @@ static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_devi
 static enum atl_code libvirt_add_iothread(void *self, uint32_t vmid, uint32_t id, struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     return virDomainAddIOThread(domain, id, VIR_DOMAIN_AFFECT_LIVE) < 0 ? libvirt_fail(err, "I/O thread")
                                                                         : ATL_OK;
 }
@@ -532,9 +518,7 @@ static enum atl_code libvirt_disk_limits(void *self, uint32_t vmid, const char *
     int count = 0;
     int capacity = 0;
     int result = 0;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     for (size_t i = 0; result == 0 && i < COMPUTE_DISK_LIMITS; i++) /* libvirt keeps what the list omits */
         result = virTypedParamsAddULLong(&params, &count, &capacity, limits[i].name, limits[i].value);
     if (result == 0)
@@ -550,9 +534,7 @@ static enum atl_code libvirt_cpu_limits(void *self, uint32_t vmid, uint64_t limi
     virTypedParameterPtr params = NULL;
     int count = 0;
     int capacity = 0;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     long long quota = limit_percent > 0 ? (long long)limit_percent * 1000 : -1;
     int result = virTypedParamsAddLLong(&params, &count, &capacity, VIR_DOMAIN_SCHEDULER_GLOBAL_QUOTA, quota);
     if (result == 0 && units > 0)
@@ -566,9 +548,7 @@ static enum atl_code libvirt_cpu_limits(void *self, uint32_t vmid, uint64_t limi
 static enum atl_code libvirt_set_vcpus(void *self, uint32_t vmid, uint32_t count, struct atl_error *err)
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
-    enum atl_code code = find_domain(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
     return virDomainSetVcpusFlags(domain, count, VIR_DOMAIN_AFFECT_LIVE) < 0
                ? libvirt_fail(err, "hotplug problem")
                : ATL_OK;

@@ -101,12 +101,10 @@ enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid, 
     ATL_BUF_AT_EXIT struct atl_buf rules = {0};
     if (after == NULL)
         return compute_libvirt_fail(err, "cannot read the domain");
-    enum atl_code code = atl_fs_read(path, RULES_MAX_BYTES, NULL, &rules, err);
-    if (code != ATL_OK || rules.length == 0 || !remove_unused(vmid, &rules, before, after))
-        return code;
-    code = atl_fs_replace(path, rules.data, rules.length, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_read(path, RULES_MAX_BYTES, NULL, &rules, err));
+    if (rules.length == 0 || !remove_unused(vmid, &rules, before, after))
+        return ATL_OK;
+    ATL_TRY(atl_fs_replace(path, rules.data, rules.length, NULL, err));
     const struct atl_process_options options = {
         .argv = (const char *const[]){"apparmor_parser", "--replace", profile, NULL},
         .capture = 4096,

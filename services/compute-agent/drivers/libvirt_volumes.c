@@ -22,9 +22,7 @@ static enum atl_code libvirt_qmp_with_fd(void *self, uint32_t vmid, const char *
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
     ATL_FREE_AT_EXIT char *answer = NULL;
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     if (virDomainQemuMonitorCommandWithFiles(domain, command, 1, &fd, NULL, NULL, &answer, 0) < 0)
         return compute_libvirt_fail(err, "cannot pass a descriptor to QEMU");
     if (strstr(answer, "\"return\"") == NULL)
@@ -47,9 +45,7 @@ static enum atl_code libvirt_mirror(void *self, uint32_t vmid, const struct comp
     virTypedParameter limit = {.field = VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,
                                .type = VIR_TYPED_PARAM_ULLONG,
                                .value.ul = mirror->limit_bytes_s};
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     compute_xml_begin(&xml, "disk");
     compute_xml_attr(&xml, "type", compute_disk_source_type(mirror->volume));
     compute_xml_empty(&xml, "driver", "type", mirror->volume->format, NULL);
@@ -68,9 +64,7 @@ static enum atl_code libvirt_mirror_progress(void *self, uint32_t vmid, const ch
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
     virDomainBlockJobInfo info = {0};
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     int result = virDomainGetBlockJobInfo(domain, target, &info, 0);
     if (result < 0)
         return compute_libvirt_fail(err, "cannot read the state of the mirror");
@@ -84,9 +78,7 @@ static enum atl_code libvirt_end_mirror(void *self, uint32_t vmid, const char *t
                                         struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     ATL_FREE_AT_EXIT char *before = compute_libvirt_note_images(domain);
     struct atl_error cause = {0};
     if (virDomainBlockJobAbort(domain, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
@@ -101,19 +93,16 @@ static enum atl_code libvirt_pull(void *self, uint32_t vmid, const char *target,
                                   struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code == ATL_OK &&
-        virDomainBlockPull(domain, target, limit_bytes_s, VIR_DOMAIN_BLOCK_PULL_BANDWIDTH_BYTES) < 0)
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
+    if (virDomainBlockPull(domain, target, limit_bytes_s, VIR_DOMAIN_BLOCK_PULL_BANDWIDTH_BYTES) < 0)
         return compute_libvirt_fail(err, "cannot start to copy the disk");
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code libvirt_live_domain(void *self, uint32_t vmid, char **ret_xml, struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     *ret_xml = virDomainGetXMLDesc(domain, 0);
     return *ret_xml != NULL ? ATL_OK : compute_libvirt_fail(err, "cannot read the domain");
 }
@@ -121,9 +110,7 @@ static enum atl_code libvirt_live_domain(void *self, uint32_t vmid, char **ret_x
 static enum atl_code libvirt_add_layer(void *self, uint32_t vmid, const char *xml, struct atl_error *err)
 {
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     virDomainSnapshotPtr snapshot = virDomainSnapshotCreateXML(
         domain, xml,
         VIR_DOMAIN_SNAPSHOT_CREATE_DISK_ONLY | VIR_DOMAIN_SNAPSHOT_CREATE_NO_METADATA |
@@ -141,12 +128,11 @@ static enum atl_code libvirt_merge_layer(void *self, uint32_t vmid, const char *
     const unsigned int flags =
         VIR_DOMAIN_BLOCK_COMMIT_SHALLOW |
         (path != NULL ? VIR_DOMAIN_BLOCK_COMMIT_RELATIVE : VIR_DOMAIN_BLOCK_COMMIT_ACTIVE);
-    enum atl_code code = compute_libvirt_find(self, vmid, &domain, err);
-    if (code == ATL_OK)
-        code = compute_libvirt_allow_merge(domain, layers, err);
-    if (code == ATL_OK && virDomainBlockCommit(domain, target, NULL, path, 0, flags) < 0)
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
+    ATL_TRY(compute_libvirt_allow_merge(domain, layers, err));
+    if (virDomainBlockCommit(domain, target, NULL, path, 0, flags) < 0)
         return compute_libvirt_fail(err, "cannot start the merge");
-    return code;
+    return ATL_OK;
 }
 
 /* Another task may define the secret at the same time. */

@@ -134,16 +134,11 @@ enum atl_code compute_ct_start_files(const struct compute_ct_host *host, uint32_
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char *folder = compute_ct_folder(host, vmid, &arena);
-    enum atl_code code = compute_ct_check_unmounted(host, vmid, err);
-    if (code == ATL_OK)
-        code = create_run_folder(host, folder, err);
-    if (code == ATL_OK)
-        code =
-            write_new(atl_arena_format(&arena, "%s/config", folder), texts->config, texts->config_size, err);
-    if (code == ATL_OK)
-        code = write_new(atl_arena_format(&arena, "%s/seccomp", folder), texts->seccomp, texts->seccomp_size,
-                         err);
-    return code;
+    ATL_TRY(compute_ct_check_unmounted(host, vmid, err));
+    ATL_TRY(create_run_folder(host, folder, err));
+    ATL_TRY(write_new(atl_arena_format(&arena, "%s/config", folder), texts->config, texts->config_size, err));
+    return write_new(atl_arena_format(&arena, "%s/seccomp", folder), texts->seccomp, texts->seccomp_size,
+                     err);
 }
 
 enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t vmid,
@@ -306,9 +301,7 @@ enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t 
     if (init >= 0)
         (void)syscall(SYS_pidfd_send_signal, init, SIGKILL, NULL, 0); /* may have exited already */
     if (compute_ct_is_frozen(host, vmid)) {
-        enum atl_code code = compute_ct_freeze(host, vmid, false, err); /* frozen processes cannot exit */
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_ct_freeze(host, vmid, false, err)); /* frozen processes cannot exit */
     }
     if (monitor >= 0 &&
         !wait_for_exit(monitor, atl_clock_monotonic() + STOP_LIMIT_S * ATL_SECOND, NULL, NULL))
@@ -340,11 +333,8 @@ enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint3
     compute_ct_thaw_images(host, vmid, &run);
     if (init >= 0)
         (void)syscall(SYS_pidfd_send_signal, init, halt_signal, NULL, 0); /* may have exited already */
-    if (compute_ct_is_frozen(host, vmid)) {
-        enum atl_code code = compute_ct_freeze(host, vmid, false, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (compute_ct_is_frozen(host, vmid))
+        ATL_TRY(compute_ct_freeze(host, vmid, false, err));
     if (monitor >= 0 && !wait_for_exit(monitor, atl_clock_monotonic() + timeout, stopped, user))
         return atl_fail(err, ATL_E_DEADLINE, NULL, "CT %" PRIu32 " did not shut down in time - got timeout",
                         vmid);

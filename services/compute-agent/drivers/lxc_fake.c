@@ -19,9 +19,7 @@ static const uint64_t default_memory = UINT64_C(512) << 20;
 static enum atl_code fake_open(const char *run_dir, bool agent, uint32_t fakes,
                                struct compute_ct_host *ret_host, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_host_probe(run_dir, ret_host, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_host_probe(run_dir, ret_host, err));
     ATL_FREE_AT_EXIT char *folder = atl_format("%s/fake", ret_host->run_dir);
     if (mkdir(ret_host->run_dir, 0711) != 0 && errno != EEXIST)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", ret_host->run_dir, strerror(errno));
@@ -71,16 +69,16 @@ static enum atl_code fake_start(const struct compute_ct_host *host, uint32_t vmi
                                        .state = COMPUTE_RUNNING,
                                        .started = atl_clock_wall_seconds(),
                                        .memory = default_memory};
-    enum atl_code code = compute_fakes_fault(host->fakes, "start", vmid, err);
-    return code == ATL_OK ? compute_fakes_save(host->fakes, &guest, err) : code;
+    ATL_TRY(compute_fakes_fault(host->fakes, "start", vmid, err));
+    return compute_fakes_save(host->fakes, &guest, err);
 }
 
 /* Saves the guest's new state, unless a fault is injected for the action. */
 static enum atl_code apply_action(const struct compute_ct_host *host, const char *action,
                                   const struct compute_fake *guest, struct atl_error *err)
 {
-    enum atl_code code = compute_fakes_fault(host->fakes, action, guest->vmid, err);
-    return code == ATL_OK ? compute_fakes_save(host->fakes, guest, err) : code;
+    ATL_TRY(compute_fakes_fault(host->fakes, action, guest->vmid, err));
+    return compute_fakes_save(host->fakes, guest, err);
 }
 
 static enum atl_code stop_guest(const struct compute_ct_host *host, const char *action, uint32_t vmid,

@@ -87,11 +87,8 @@ static uint64_t number_after(const struct atl_buf *text, const char *label)
 enum atl_code compute_ct_grow_undo_wait(const char *path, uint64_t old_bytes, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf header = {0};
-    enum atl_code code = check_file_system(path, "-fy", err);
-    if (code == ATL_OK)
-        code = run_tool("dumpe2fs", "-h", path, &header, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_file_system(path, "-fy", err));
+    ATL_TRY(run_tool("dumpe2fs", "-h", path, &header, err));
     uint64_t blocks = number_after(&header, "\nBlock count:");
     uint64_t block_size = number_after(&header, "\nBlock size:");
     if (blocks == 0 || block_size == 0 || blocks > old_bytes / block_size)

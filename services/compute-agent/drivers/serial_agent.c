@@ -128,8 +128,7 @@ enum atl_code compute_serial_agent_wait(const char *path, const char *command, i
     port.deadline = atl_clock_monotonic() + timeout_s * ATL_SECOND;
     if (!send_text(&port, command) || !send_text(&port, "\n") || !read_line(&port))
         return atl_fail(err, ATL_E_DEADLINE, NULL, "guest agent: the command was not answered in time");
-    enum atl_code code = check_answer(port.line.data, err);
-    if (code == ATL_OK)
-        *ret_answer = atl_buf_steal(&port.line);
-    return code;
+    ATL_TRY(check_answer(port.line.data, err));
+    *ret_answer = atl_buf_steal(&port.line);
+    return ATL_OK;
 }

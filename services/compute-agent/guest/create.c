@@ -97,10 +97,9 @@ static enum atl_code claim_id(const struct compute_guest_create_options *options
     struct atl_subject subject;
     if (principal->user == NULL)
         return ATL_OK;
-    enum atl_code code = atl_authorizer_subject(options->compute->authorizer, principal, &subject, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_retired_check(&retired, options->vmid, &subject, arena, file != NULL ? err : NULL);
+    ATL_TRY(atl_authorizer_subject(options->compute->authorizer, principal, &subject, err));
+    enum atl_code code =
+        atl_retired_check(&retired, options->vmid, &subject, arena, file != NULL ? err : NULL);
     if (file == NULL) {
         if (code != ATL_OK) /* another node may just have deleted such a guest */
             atl_txn_absent(txn, path);
@@ -158,9 +157,7 @@ static enum atl_code check_remains(const struct compute_guest_create_options *op
     struct atl_subject subject;
     if (principal->user == NULL)
         return ATL_OK;
-    const enum atl_code code = atl_authorizer_subject(options->compute->authorizer, principal, &subject, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_authorizer_subject(options->compute->authorizer, principal, &subject, err));
     retired.storages = storages;
     return atl_retired_check(&retired, options->vmid, &subject, arena, err);
 }

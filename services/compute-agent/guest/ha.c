@@ -188,10 +188,7 @@ static enum atl_code request_migration(struct atl_task *task, const Atoll__Ha__V
     const ProtobufCMessage *output = NULL;
     request.sid = params->sid;
     request.node = params->target;
-    enum atl_code code =
-        atl_task_call(task, &atl_rpc_ha_v1_Ha_Migrate, &request.base, 0, arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(task, &atl_rpc_ha_v1_Ha_Migrate, &request.base, 0, arena, &output, err));
     const Atoll__Ha__V1__MoveReply *reply = (const void *)output;
     for (size_t i = 0; i < reply->n_comigrated_resources; i++)
         atl_task_log(task, "%s also migrates: an affinity rule keeps them together",
@@ -243,9 +240,7 @@ static enum atl_code wait_until_done(struct atl_task *task, const Atoll__Ha__V1_
         if (atl_task_stopped(task))
             return atl_fail(err, ATL_E_CANCELLED, NULL,
                             "the task was stopped; the HA manager still carries out the request");
-        enum atl_code code = read_resource(task, params->sid, &arena, &resource, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_resource(task, params->sid, &arena, &resource, err));
         unsigned seconds = (unsigned)((atl_clock_monotonic() - begin) / ATL_SECOND);
         enum compute_ha_outcome outcome = compute_ha_check_progress(params, resource, seconds);
         if (outcome == COMPUTE_HA_DONE)

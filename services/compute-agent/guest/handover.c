@@ -22,8 +22,8 @@ static enum atl_code send_txn(const struct compute_handover *handover, struct at
     struct atl_bus *bus = NULL;
     struct atl_revision now;
     txn->patient = true;
-    enum atl_code code = atl_task_bus(handover->task, &bus, err);
-    return code == ATL_OK ? atl_txn_send_wait(bus, txn, write_within, &now, err) : code;
+    ATL_TRY(atl_task_bus(handover->task, &bus, err));
+    return atl_txn_send_wait(bus, txn, write_within, &now, err);
 }
 
 enum atl_code compute_handover_commit(const struct compute_handover *handover, struct atl_revision revision,
@@ -95,11 +95,9 @@ static enum atl_code try_resolve_owner(const struct compute_handover *handover, 
     struct atl_file other = {0};
     bool found = false;
     bool at_target = false;
-    enum atl_code code = read_linearizable(handover, handover->source, &found, &file, err);
-    if (code == ATL_OK && !found)
-        code = read_linearizable(handover, handover->target, &at_target, &other, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_linearizable(handover, handover->source, &found, &file, err));
+    if (!found)
+        ATL_TRY(read_linearizable(handover, handover->target, &at_target, &other, err));
     enum compute_move_file source = COMPUTE_FILE_ABSENT;
     if (found)
         source = handover->locked(&file, handover->arena) ? COMPUTE_FILE_LOCKED : COMPUTE_FILE_FREE;

@@ -25,11 +25,10 @@ enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a snippet; write STORAGE:snippets/NAME",
                         volid);
     request.volid = atl_arena_strdup(guest->arena, volid);
-    enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0,
-                                       guest->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_path = ((const Atoll__Storage__V1__VolumeInfo *)output)->path;
-    return code;
+    ATL_TRY(atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, guest->arena,
+                          &output, err));
+    *ret_path = ((const Atoll__Storage__V1__VolumeInfo *)output)->path;
+    return ATL_OK;
 }
 
 struct check_op { /* in the request's arena */
@@ -93,16 +92,14 @@ static enum atl_code run_script(struct compute_guest_task *guest, const char *vo
                                 struct atl_error *err)
 {
     const char *path = "";
-    enum atl_code code = compute_guest_find_snippet(guest, volid, &path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_find_snippet(guest, volid, &path, err));
     if (access(path, X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "'%s' is not executable", volid);
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     const char *const argv[] = {path, atl_arena_format(guest->arena, "%" PRIu32, guest->vmid), phase, NULL};
     const struct atl_process_options options = {.argv = argv, .capture = OUTPUT_MAX, .timeout = HOOK_TIMEOUT};
-    code = compute_guest_renew_lock(guest, err);
+    enum atl_code code = compute_guest_renew_lock(guest, err);
     if (code == ATL_OK)
         code = atl_process_run(&options, &output, &errors, err);
     compute_log_output(guest->task, "hookscript: ", &output);

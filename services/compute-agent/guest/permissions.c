@@ -74,10 +74,10 @@ enum atl_code compute_check_overwrite(const struct compute_agent *compute, struc
 {
     if (require_on_guest(compute, request, vmid, "VM.Allocate", NULL) == ATL_OK)
         return ATL_OK;
-    enum atl_code code = require_on_guest(compute, request, vmid, "VM.Backup", err);
-    if (code == ATL_OK && settings != NULL && protobuf_c_message_get_packed_size(settings) > 0)
-        code = require_on_guest(compute, request, vmid, "VM.Allocate", err);
-    return code == ATL_OK && starts ? require_on_guest(compute, request, vmid, "VM.PowerMgmt", err) : code;
+    ATL_TRY(require_on_guest(compute, request, vmid, "VM.Backup", err));
+    if (settings != NULL && protobuf_c_message_get_packed_size(settings) > 0)
+        ATL_TRY(require_on_guest(compute, request, vmid, "VM.Allocate", err));
+    return starts ? require_on_guest(compute, request, vmid, "VM.PowerMgmt", err) : ATL_OK;
 }
 
 enum atl_code compute_check_bridge_permission(struct compute_agent *compute, struct atl_request *request,

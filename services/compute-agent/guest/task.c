@@ -16,12 +16,10 @@ enum { LOCK_TTL_MS = 60000 };
 enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct atl_error *err)
 {
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
     char *path = atl_arena_alloc(guest->arena, COMPUTE_GUEST_PATH_MAX);
     compute_guest_path(guest->kind, guest->node, guest->vmid, path);
-    code = atl_store_get_wait(bus, path, guest->arena, &guest->file, err);
+    enum atl_code code = atl_store_get_wait(bus, path, guest->arena, &guest->file, err);
     guest->file.path = path;
     return code == ATL_E_ABSENT ? compute_guest_fail_absent(path, err) : code;
 }
@@ -46,11 +44,8 @@ static enum atl_code change_file(struct compute_guest_task *guest, const struct 
         atl_txn_put(&txn, atl_retired_path(guest->vmid, guest->arena), retired, strlen(retired));
     struct atl_bus *bus = NULL;
     struct atl_revision revision = {0};
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code == ATL_OK)
-        code = atl_txn_send_wait(bus, &txn, 0, &revision, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    ATL_TRY(atl_txn_send_wait(bus, &txn, 0, &revision, err));
     guest->file.revision = revision;
     guest->waits_for_quorum = true;
     return ATL_OK;
@@ -105,10 +100,9 @@ enum atl_code compute_guest_read_firewall(const struct compute_guest_task *guest
 {
     struct atl_file file = {0};
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_store_get_wait(bus, atl_firewall_path(guest->vmid, guest->arena), guest->arena, &file, err);
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    enum atl_code code =
+        atl_store_get_wait(bus, atl_firewall_path(guest->vmid, guest->arena), guest->arena, &file, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
     *ret_text = file.size > 0 ? atl_arena_strndup(guest->arena, file.bytes, file.size) : NULL;
@@ -128,8 +122,8 @@ enum atl_code compute_guest_write_both(const struct compute_guest_task *guest, c
     atl_txn_compare(&txn, other->file.path, other->file.revision);
     atl_txn_put(&txn, guest->file.path, text->data, text->length);
     atl_txn_put(&txn, other->file.path, other_text->data, other_text->length);
-    const enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    return code == ATL_OK ? atl_txn_send_wait(bus, &txn, 0, &revision, err) : code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    return atl_txn_send_wait(bus, &txn, 0, &revision, err);
 }
 
 enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, struct atl_error *err)
@@ -145,21 +139,19 @@ enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges
         atl_task_call_at(guest->task, &call, guest->arena, &output, NULL) == ATL_OK
             ? ((const Atoll__Storage__V1__DescribeIdReply *)output)->record
             : atl_retired_write(&(const struct atl_retired){.time = atl_clock_wall_seconds()}, guest->arena);
-    enum atl_code code = change_file(guest, NULL, record, err);
-    if (code == ATL_OK && record != NULL)
+    ATL_TRY(change_file(guest, NULL, record, err));
+    if (record != NULL)
         atl_task_log(guest->task,
                      "id %" PRIu32 " stays reserved while its backups, volumes, replicas or jobs exist",
                      guest->vmid);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest, bool wait_for_quorum,
                                          struct atl_error *err)
 {
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
     char name[COMPUTE_GUEST_LOCK_NAME_MAX];
     char owner[128];
     compute_guest_treelock_name(guest->vmid, name);
@@ -182,8 +174,8 @@ enum atl_code compute_guest_renew_lock(struct compute_guest_task *guest, struct 
         return ATL_OK;
     guest->locked_at = atl_clock_monotonic();
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    return code == ATL_OK ? atl_treelock_renew_wait(bus, &guest->lock, err) : code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    return atl_treelock_renew_wait(bus, &guest->lock, err);
 }
 
 void compute_guest_release_lock(struct compute_guest_task *guest)

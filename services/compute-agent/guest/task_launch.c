@@ -27,9 +27,7 @@ static enum atl_code follow_download(struct atl_task *task, struct atl_task_read
 {
     for (size_t lines = 0; !atl_task_stopped(task); atl_task_pause(task, POLL_PERIOD)) {
         struct atl_task_info info;
-        enum atl_code code = atl_task_status(reader, upid, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_status(reader, upid, &info, err));
         lines = copy_log(task, reader, upid, lines);
         if (info.state == ATL_TASK_STOPPED)
             return strcmp(info.exit, "OK") == 0
@@ -54,12 +52,9 @@ enum atl_code compute_guest_download_image(struct atl_task *task, const Atoll__I
         return ATL_OK;
     request.download = launch->download;
     request.user = launch->user;
-    enum atl_code code =
-        atl_task_call(task, &atl_rpc_image_v1_Catalogue_Begin, &request.base, 0, &arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(task, &atl_rpc_image_v1_Catalogue_Begin, &request.base, 0, &arena, &output, err));
     struct atl_task_reader *reader = atl_task_reader_new(atl_task_state_dir(task));
-    code = follow_download(task, reader, ((const Atoll__Task__V1__TaskRef *)output)->upid, err);
+    enum atl_code code = follow_download(task, reader, ((const Atoll__Task__V1__TaskRef *)output)->upid, err);
     atl_task_reader_free(reader);
     return code;
 }

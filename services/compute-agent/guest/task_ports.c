@@ -25,10 +25,10 @@ enum atl_code compute_ports_check(struct atl_task *task, const Atoll__Network__V
                                   struct atl_error *err)
 {
     const ProtobufCMessage *output = NULL;
-    const enum atl_code code = call_ports(task, &atl_rpc_network_v1_Ports_Check, ports, arena, &output, err);
+    ATL_TRY(call_ports(task, &atl_rpc_network_v1_Ports_Check, ports, arena, &output, err));
     const Atoll__Network__V1__PortsReply *reply = (const void *)output;
-    if (code != ATL_OK || reply == NULL || ret_bridge_mtus == NULL)
-        return code;
+    if (reply == NULL || ret_bridge_mtus == NULL)
+        return ATL_OK;
     if (reply->n_bridge_mtu != ports->n_nic)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "invalid reply of sdn-agent");
     *ret_bridge_mtus = reply->bridge_mtu;
@@ -40,11 +40,11 @@ enum atl_code compute_ports_plug(struct atl_task *task, const Atoll__Network__V1
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const ProtobufCMessage *output = NULL;
-    const enum atl_code code = call_ports(task, &atl_rpc_network_v1_Ports_Plug, ports, &arena, &output, err);
+    ATL_TRY(call_ports(task, &atl_rpc_network_v1_Ports_Plug, ports, &arena, &output, err));
     const Atoll__Network__V1__PortsReply *reply = (const void *)output;
-    for (size_t i = 0; code == ATL_OK && reply != NULL && i < reply->n_warning; i++)
+    for (size_t i = 0; reply != NULL && i < reply->n_warning; i++)
         atl_task_log(task, "WARN: %s", reply->warning[i]); /* the task still ends with OK */
-    return code;
+    return ATL_OK;
 }
 
 void compute_ports_unplug(struct atl_task *task, const Atoll__Network__V1__PortsRequest *ports)

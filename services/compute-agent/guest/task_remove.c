@@ -15,11 +15,10 @@ static enum atl_code free_volume(struct compute_guest_task *guest, const char *v
     Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
     request.volid = atl_arena_strdup(guest->arena, volid);
     pb_storage_free_request_set_guest(&request, guest->vmid);
+    enum atl_code code = ATL_OK;
     do {
         code = atl_bus_call_wait(bus, &atl_rpc_storage_v1_Volumes_Free, &request.base, &options, guest->arena,
                                  &output, err);
@@ -54,10 +53,8 @@ enum atl_code compute_guest_free_unreferenced(struct compute_guest_task *guest, 
     const ProtobufCMessage *output = NULL;
     request.vmid = guest->vmid;
     *ret_complete = true;
-    enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, 0,
-                                       guest->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, 0,
+                          guest->arena, &output, err));
     const Atoll__Storage__V1__ListOfGuestReply *reply = (const Atoll__Storage__V1__ListOfGuestReply *)output;
     for (size_t i = 0; i < reply->n_unread_storage; i++) {
         const char *storage = atl_arena_format(guest->arena, "%s:", reply->unread_storage[i]);
@@ -99,9 +96,10 @@ enum atl_code compute_guest_remove_leftovers(struct compute_guest_task *guest, b
     atl_task_log(guest->task, "the creation of %s %" PRIu32 " did not complete; removing its leftovers",
                  label, guest->vmid);
     bool complete = true;
-    enum atl_code code = may_have_volumes ? compute_guest_free_unreferenced(guest, &complete, err) : ATL_OK;
-    if (code == ATL_OK && !complete) /* a new guest with this id would find the volumes */
-        code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "some volumes of %s %" PRIu32 " cannot be removed yet",
+    if (may_have_volumes)
+        ATL_TRY(compute_guest_free_unreferenced(guest, &complete, err));
+    if (!complete) /* a new guest with this id would find the volumes */
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "some volumes of %s %" PRIu32 " cannot be removed yet",
                         label, guest->vmid);
-    return code == ATL_OK ? compute_guest_delete_file(guest, err) : code;
+    return compute_guest_delete_file(guest, err);
 }

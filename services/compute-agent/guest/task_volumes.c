@@ -29,10 +29,7 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, char *job, c
     pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
     for (;;) {
         const ProtobufCMessage *output = NULL;
-        enum atl_code code =
-            call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, &output, err));
         const Atoll__Storage__V1__ImportWaitReply *reply = (const void *)output;
         if (strcmp(reply->state, "done") == 0)
             return ATL_OK;
@@ -68,11 +65,9 @@ static enum atl_code run_step(struct compute_guest_task *guest, enum compute_vol
     pb_storage_snapshot_request_set_draft(&request, step == COMPUTE_VOLUME_DRAFT);
     if (quota_bytes != 0)
         pb_storage_snapshot_request_set_quota_bytes(&request, quota_bytes);
-    enum atl_code code = cancellable ? compute_guest_renew_lock(guest, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = call_to_the_end(guest, steps[step].rpc, &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    if (cancellable)
+        ATL_TRY(compute_guest_renew_lock(guest, err));
+    ATL_TRY(call_to_the_end(guest, steps[step].rpc, &request.base, &output, err));
     const char *label = atl_arena_format(guest->arena, "%s '%s'", steps[step].label, volid);
     return wait_for_job(guest, ((const Atoll__Storage__V1__VolumeJob *)output)->job, label, cancellable, err);
 }
@@ -130,10 +125,9 @@ enum atl_code compute_guest_alloc_volume(struct compute_guest_task *guest,
     if (atl_task_stopped(guest->task))
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     pb_storage_alloc_request_set_takes_job(&sent, true);
-    enum atl_code code = call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Alloc, &sent.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Alloc, &sent.base, &output, err));
     const Atoll__Storage__V1__AllocatedVolume *volume = (const void *)output;
+    enum atl_code code = ATL_OK;
     if (volume->job != NULL)
         code = wait_for_job(guest, volume->job,
                             atl_arena_format(guest->arena, "preallocating '%s'", volume->volid), true, err);
@@ -146,18 +140,14 @@ enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,
                                         const char **ret_volid, struct atl_error *err)
 {
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = compute_guest_renew_lock(guest, err);
-    if (code == ATL_OK)
-        code = call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Copy, &request->base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_renew_lock(guest, err));
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Copy, &request->base, &output, err));
     const Atoll__Storage__V1__VolumeJob *job = (const void *)output;
     const char *label = atl_arena_format(guest->arena, "copying '%s' to '%s'", request->volid, job->volid);
     atl_task_log(guest->task, "%s", label);
-    code = wait_for_job(guest, job->job, label, true, err);
-    if (code == ATL_OK)
-        *ret_volid = job->volid;
-    return code;
+    ATL_TRY(wait_for_job(guest, job->job, label, true, err));
+    *ret_volid = job->volid;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const struct atl_rpc *rpc,
@@ -167,10 +157,9 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_path_request_copy_volid(&request, guest->arena, volid);
-    enum atl_code code = call_to_the_end(guest, rpc, &request.base, &output, err);
-    if (code == ATL_OK)
-        *ret_info = (const void *)output;
-    return code;
+    ATL_TRY(call_to_the_end(guest, rpc, &request.base, &output, err));
+    *ret_info = (const void *)output;
+    return ATL_OK;
 }
 
 uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes)
@@ -204,10 +193,9 @@ enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, cons
                                        .input = &request.base,
                                        .node = node != NULL ? node : guest->storage_node,
                                        .to_the_end = node == NULL};
-    const enum atl_code code = atl_task_call_at(guest->task, &call, guest->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_status = (const void *)output;
-    return code;
+    ATL_TRY(atl_task_call_at(guest->task, &call, guest->arena, &output, err));
+    *ret_status = (const void *)output;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
@@ -217,11 +205,9 @@ enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
     Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = guest->vmid;
-    const enum atl_code code =
-        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, &output, err);
-    if (code == ATL_OK)
-        *ret_list = (const void *)output;
-    return code;
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, &output, err));
+    *ret_list = (const void *)output;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const char *base, uint32_t vmid,
@@ -233,10 +219,9 @@ enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const 
     request.vmid = vmid;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Link, .input = &request.base, .to_the_end = true};
-    const enum atl_code code = atl_task_call_at(guest->task, &call, guest->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
-    return code;
+    ATL_TRY(atl_task_call_at(guest->task, &call, guest->arena, &output, err));
+    *ret_volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_rename_volume(struct compute_guest_task *guest, const char *volid, uint32_t vmid,
@@ -248,11 +233,9 @@ enum atl_code compute_guest_rename_volume(struct compute_guest_task *guest, cons
     pb_storage_rename_request_set_to(&request, *new_volid);
     pb_storage_rename_request_set_dry_run(&request, *new_volid == NULL);
     request.vmid = vmid;
-    const enum atl_code code =
-        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Rename, &request.base, &output, err);
-    if (code == ATL_OK)
-        *new_volid = ((const Atoll__Storage__V1__RenameReply *)output)->volid;
-    return code;
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Rename, &request.base, &output, err));
+    *new_volid = ((const Atoll__Storage__V1__RenameReply *)output)->volid;
+    return ATL_OK;
 }
 
 static enum atl_code call_resize(struct compute_guest_task *guest, Atoll__Storage__V1__ResizeRequest *request,
@@ -260,11 +243,10 @@ static enum atl_code call_resize(struct compute_guest_task *guest, Atoll__Storag
 {
     const ProtobufCMessage *output = NULL;
     request->size_bytes = *size_bytes;
-    const enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Resize, &request->base,
-                                             0, guest->arena, &output, err);
-    if (code == ATL_OK)
-        *size_bytes = ((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes;
-    return code;
+    ATL_TRY(atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Resize, &request->base, 0, guest->arena,
+                          &output, err));
+    *size_bytes = ((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_resize_volume(struct compute_guest_task *guest, const char *volid, bool is_open,
@@ -291,11 +273,9 @@ static enum atl_code prepare_volume(struct compute_guest_task *guest,
 {
     const ProtobufCMessage *output = NULL;
     pb_storage_path_request_set_holder_pid(request, (uint32_t)getpid());
-    enum atl_code code =
-        call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Prepare, &request->base, &output, err);
-    if (code == ATL_OK)
-        *ret_info = (const void *)output;
-    return code;
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Prepare, &request->base, &output, err));
+    *ret_info = (const void *)output;
+    return ATL_OK;
 }
 
 enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, const char *volid,
@@ -328,10 +308,8 @@ enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
     for (bool done = false; !done;) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const ProtobufCMessage *output = NULL;
-        enum atl_code code = atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base,
-                                           0, &arena, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, 0, &arena,
+                              &output, err));
         const Atoll__Storage__V1__ImportWaitReply *reply = (const void *)output;
         if (strcmp(reply->state, "failed") == 0)
             return atl_fail(err, ATL_E_IO, copy->name, "%s: %s", copy->name,
@@ -363,10 +341,9 @@ enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest, s
     struct atl_wait wait = atl_wait_tries(STOP_TRIES, 100 * ATL_MS);
     do {
         const ProtobufCMessage *output = NULL;
-        enum atl_code code =
-            call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_StopImports, &request.base, &output, err);
-        if (code != ATL_OK || ((const Atoll__Storage__V1__StopImportsReply *)output)->running == 0)
-            return code;
+        ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_StopImports, &request.base, &output, err));
+        if (((const Atoll__Storage__V1__StopImportsReply *)output)->running == 0)
+            return ATL_OK;
     } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_DEADLINE, NULL, "the storage jobs of %s %" PRIu32 " do not stop",
                     guest->kind->label, guest->vmid);

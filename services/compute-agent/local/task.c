@@ -25,9 +25,7 @@ enum atl_code compute_local_run_ct(struct atl_task *task, const uint8_t *spec, s
     const Atoll__Local__V1__Work *work = compute_local_read_work(spec, size, 1, &arena, err);
     if (work == NULL)
         return ATL_E_INTERNAL;
-    enum atl_code code = compute_ct_task_open(&worker, task, work->guest[0].data, work->guest[0].len, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_open(&worker, task, work->guest[0].data, work->guest[0].len, err));
     if (worker.driver != &compute_ct_real_driver)
         return atl_fail(err, ATL_E_STATE, NULL, "a simulated container has no file systems");
     return fn(&worker, work, err);
@@ -35,12 +33,10 @@ enum atl_code compute_local_run_ct(struct atl_task *task, const uint8_t *spec, s
 
 enum atl_code compute_local_claim_volumes(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_check_unmounted(&worker->host, worker->vmid, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err);
-    if (code == ATL_OK)
-        code = compute_ct_hooks.adopt_replica(worker, err);
-    return code == ATL_OK ? compute_ct_read_config(worker, err) : code;
+    ATL_TRY(compute_ct_check_unmounted(&worker->host, worker->vmid, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err));
+    ATL_TRY(compute_ct_hooks.adopt_replica(worker, err));
+    return compute_ct_read_config(worker, err);
 }
 
 void compute_local_log_lines(struct atl_task *task, const char *text)

@@ -149,9 +149,9 @@ static enum atl_code wait_for_images(struct compute_ct_task *worker, struct atl_
 
 static enum atl_code unlock_container(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_mark_mounted(&worker->host, worker->vmid, false, err);
-    if (code != ATL_OK || !compute_guest_lock_is(compute_ct_doc_lock(&worker->doc), "mounted"))
-        return code;
+    ATL_TRY(compute_ct_mark_mounted(&worker->host, worker->vmid, false, err));
+    if (!compute_guest_lock_is(compute_ct_doc_lock(&worker->doc), "mounted"))
+        return ATL_OK;
     return compute_ct_journal_write(worker, NULL, NULL, err);
 }
 
@@ -161,10 +161,9 @@ static enum atl_code unmount_container(struct compute_ct_task *worker, const Ato
     struct place place = place_of(worker);
     if (compute_ct_check_unmounted(&worker->host, worker->vmid, NULL) == ATL_OK)
         return unlock_container(worker, err); /* a reboot of the node leaves only the lock */
-    enum atl_code code = visit_caller(work, detach_all, &place, err);
-    if (code == ATL_OK)
-        code = wait_for_images(worker, err);
-    return code == ATL_OK ? unlock_container(worker, err) : code;
+    ATL_TRY(visit_caller(work, detach_all, &place, err));
+    ATL_TRY(wait_for_images(worker, err));
+    return unlock_container(worker, err);
 }
 
 /* --- mounting --- */
@@ -213,10 +212,9 @@ static enum atl_code mount_volumes(struct compute_ct_task *worker, const Atoll__
 {
     COMPUTE_LOCAL_TREES_AT_EXIT struct compute_local_trees trees = {0};
     place.trees = &trees;
-    enum atl_code code = compute_local_trees_open(worker, &trees, err);
-    if (code == ATL_OK)
-        code = compute_ct_mark_mounted(&worker->host, worker->vmid, true, err);
-    return code == ATL_OK ? visit_caller(work, attach_all, &place, err) : code;
+    ATL_TRY(compute_local_trees_open(worker, &trees, err));
+    ATL_TRY(compute_ct_mark_mounted(&worker->host, worker->vmid, true, err));
+    return visit_caller(work, attach_all, &place, err);
 }
 
 static enum atl_code check_place(void *user, struct atl_error *err)
@@ -236,14 +234,10 @@ static enum atl_code mount_container(struct compute_ct_task *worker, const Atoll
     struct atl_error undo = {0};
     if (worker->doc.now->config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "a template cannot be mounted; mount a clone of it");
-    enum atl_code code = compute_local_claim_volumes(worker, err);
-    if (code == ATL_OK)
-        code = visit_caller(work, check_place, &place, err);
-    if (code == ATL_OK)
-        code = compute_ct_journal_write(worker, "mounted", NULL, err);
-    if (code != ATL_OK)
-        return code;
-    code = mount_volumes(worker, work, place, err);
+    ATL_TRY(compute_local_claim_volumes(worker, err));
+    ATL_TRY(visit_caller(work, check_place, &place, err));
+    ATL_TRY(compute_ct_journal_write(worker, "mounted", NULL, err));
+    enum atl_code code = mount_volumes(worker, work, place, err);
     if (code == ATL_OK) {
         atl_task_log(worker->task, "mounted CT %" PRIu32 " in '%s'", worker->vmid, place.root);
         return ATL_OK;

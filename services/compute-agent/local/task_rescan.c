@@ -18,11 +18,8 @@ static enum atl_code list_volumes(struct compute_guest_task *guest, const char *
                                   struct compute_rescan *ret_rescan, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOfGuestReply *reply = NULL;
-    enum atl_code code = compute_guest_check_unlocked(guest->kind, lock, err);
-    if (code == ATL_OK)
-        code = compute_guest_list_volumes(guest, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_check_unlocked(guest->kind, lock, err));
+    ATL_TRY(compute_guest_list_volumes(guest, &reply, err));
     for (size_t i = 0; i < reply->n_unread_storage; i++)
         atl_task_warn(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
     *ret_rescan = (struct compute_rescan){.vmid = guest->vmid,

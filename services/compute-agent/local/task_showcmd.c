@@ -14,17 +14,13 @@ static enum atl_code log_command(struct compute_vm_task *worker, const Atoll__Qe
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     ATL_FREE_AT_EXIT char *command = NULL;
     ATL_BUF_AT_EXIT struct atl_buf lines = {0};
-    enum atl_code code = compute_vm_machine(worker, config, &machine, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_machine(worker, config, &machine, err));
     if (strcmp(machine.accel, "auto") == 0)
         machine.accel = compute_vm_accelerator(worker);
     const struct compute_guest guest = {
         .vmid = worker->spec->vmid, .config = config, .machine = &machine, .arena = &worker->arena};
     compute_domain_xml(&guest, &xml);
-    code = compute_libvirt_command(worker->spec->libvirt_uri, xml.out.data, &command, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_libvirt_command(worker->spec->libvirt_uri, xml.out.data, &command, err));
     compute_report_command(command, &lines);
     compute_local_log_lines(worker->task, lines.data);
     return ATL_OK;
@@ -38,12 +34,8 @@ enum atl_code compute_local_task_showcmd(struct atl_task *task, const uint8_t *s
     const Atoll__Local__V1__Work *work = compute_local_read_work(spec, size, 1, &arena, err);
     if (work == NULL)
         return ATL_E_INTERNAL;
-    enum atl_code code =
-        compute_vm_task_init_offline(&worker, task, work->guest[0].data, work->guest[0].len, err);
-    if (code == ATL_OK)
-        code = compute_vm_read_config(&worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init_offline(&worker, task, work->guest[0].data, work->guest[0].len, err));
+    ATL_TRY(compute_vm_read_config(&worker, err));
     if (worker.driver != &compute_libvirt_driver)
         return atl_fail(err, ATL_E_STATE, NULL, "a simulated VM has no QEMU command");
     const Atoll__Qemu__V1__File *settings =

@@ -27,12 +27,9 @@ static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Loc
     (void)work;
     COMPUTE_LOCAL_TREES_AT_EXIT struct compute_local_trees trees = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code =
-        compute_ct_task_is_running(worker, worker->vmid) ? ATL_OK : compute_local_claim_volumes(worker, err);
-    if (code == ATL_OK)
-        code = compute_local_trees_open(worker, &trees, err);
-    if (code != ATL_OK)
-        return code;
+    if (!compute_ct_task_is_running(worker, worker->vmid))
+        ATL_TRY(compute_local_claim_volumes(worker, err));
+    ATL_TRY(compute_local_trees_open(worker, &trees, err));
     struct compute_space *spaces = atl_arena_array(&worker->arena, struct compute_space, trees.count);
     for (size_t i = 0; i < trees.count; i++) {
         struct statvfs info;
@@ -60,12 +57,9 @@ static enum atl_code trim_volume(struct compute_ct_task *worker, const struct co
 {
     struct fstrim_range range = {.len = UINT64_MAX};
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    enum atl_code code = mount->bind
-                             ? ATL_OK
-                             : compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path,
-                                                         mount->volume, &info, err);
-    if (code != ATL_OK)
-        return code;
+    if (!mount->bind)
+        ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, mount->volume,
+                                          &info, err));
     if (info == NULL || strcmp(info->format, "raw") != 0 || mount->ro) {
         atl_task_log(worker->task, "%s: skipped, because it is not a writable image", mount->target);
         return ATL_OK;
@@ -88,13 +82,12 @@ static enum atl_code trim_volumes(struct compute_ct_task *worker, const Atoll__L
                                   struct atl_error *err)
 {
     COMPUTE_LOCAL_TREES_AT_EXIT struct compute_local_trees trees = {0};
-    enum atl_code code = claim_for_writing(worker, err);
-    if (code == ATL_OK)
-        code = compute_local_trees_open(worker, &trees, err);
+    ATL_TRY(claim_for_writing(worker, err));
+    ATL_TRY(compute_local_trees_open(worker, &trees, err));
     const size_t count = work->fstrim->ignore_mountpoints ? 1 : trees.count;
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
-        code = trim_volume(worker, &trees.mounts[i], trees.fds[i], err);
-    return code;
+    for (size_t i = 0; i < count; i++)
+        ATL_TRY(trim_volume(worker, &trees.mounts[i], trees.fds[i], err));
+    return ATL_OK;
 }
 
 struct fsck_op {
@@ -126,9 +119,9 @@ static enum atl_code run_fsck(struct compute_ct_task *worker, const char *path, 
                                                 .pass = &worker->lock_fd,
                                                 .pass_count = 1};
     struct fsck_op op = {.task = worker->task};
-    enum atl_code code = atl_process_wait(&options, on_fsck_end, &op, err);
-    if (code != ATL_OK || (op.exit_status >= 0 && op.exit_status <= FSCK_CORRECTED_MAX))
-        return code;
+    ATL_TRY(atl_process_wait(&options, on_fsck_end, &op, err));
+    if (op.exit_status >= 0 && op.exit_status <= FSCK_CORRECTED_MAX)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "the file system still has errors; repair it with 'e2fsck -f %s'",
                     path);
 }
@@ -144,11 +137,8 @@ static enum atl_code check_volume(struct compute_ct_task *worker, const Atoll__L
     if (compute_ct_task_is_running(worker, worker->vmid))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "cannot check the volumes of a running container; stop it first");
-    enum atl_code code = claim_for_writing(worker, err);
-    if (code == ATL_OK)
-        code = compute_guest_prepare_volume(&worker->guest, volume, NULL, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(claim_for_writing(worker, err));
+    ATL_TRY(compute_guest_prepare_volume(&worker->guest, volume, NULL, &info, err));
     if (strcmp(info->format, "raw") != 0)
         return atl_fail(err, ATL_E_STATE, "device", "device: %s is a folder, and has no file system to check",
                         slot);

@@ -43,10 +43,8 @@ static enum atl_code open_one(const struct open_op *op, size_t index, struct atl
 {
     const char *slot = op->trees->mounts[index].slot;
     const bool is_shared = op->volumes[index] == NULL;
-    enum atl_code code =
-        is_shared ? ATL_OK : compute_ct_mount_volumes(op->scratch, &op->volumes[index], 1, op->map, err);
-    if (code != ATL_OK)
-        return code;
+    if (!is_shared)
+        ATL_TRY(compute_ct_mount_volumes(op->scratch, &op->volumes[index], 1, op->map, err));
     ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", is_shared ? op->folder : op->scratch, slot);
     struct statx info = {0};
     if (statx(AT_FDCWD, path, 0, 0, &info) != 0 || (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)
@@ -60,15 +58,13 @@ static enum atl_code open_one(const struct open_op *op, size_t index, struct atl
 static enum atl_code open_all(void *user, struct atl_error *err)
 {
     const struct open_op *op = user;
-    enum atl_code code = compute_ct_mounts_isolate(err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_mounts_isolate(err));
     if ((mkdir(op->scratch, 0700) != 0 && errno != EEXIST) ||
         mount("tmpfs", op->scratch, "tmpfs", 0, "mode=700,size=1m") != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot mount '%s': %s", op->scratch, strerror(errno));
-    for (size_t i = 0; code == ATL_OK && i < op->trees->count; i++)
-        code = open_one(op, i, err);
-    return code;
+    for (size_t i = 0; i < op->trees->count; i++)
+        ATL_TRY(open_one(op, i, err));
+    return ATL_OK;
 }
 
 enum atl_code compute_local_trees_open(struct compute_ct_task *worker, struct compute_local_trees *trees,
@@ -82,9 +78,7 @@ enum atl_code compute_local_trees_open(struct compute_ct_task *worker, struct co
     struct compute_ct_plan plan;
     struct compute_ct_run run = {0};
     compute_ct_task_host_info(worker, config, &host_info);
-    enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, arena, &plan, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, arena, &plan, err));
     const bool runs = worker->driver->running(&worker->host, worker->vmid, &run);
     *trees = (struct compute_local_trees){plan.mounts, atl_arena_array(arena, int, plan.mount_count),
                                           plan.mount_count};
@@ -93,6 +87,7 @@ enum atl_code compute_local_trees_open(struct compute_ct_task *worker, struct co
                          .map = compute_ct_map_build(config, raw, raw_count, &host_info, arena),
                          .folder = host_info.run_dir,
                          .scratch = atl_arena_format(arena, "%s/scratch", worker->host.run_dir)};
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < plan.mount_count; i++) {
         trees->fds[i] = -1;
         if (code == ATL_OK && (!runs || plan.mounts[i].by_liblxc))

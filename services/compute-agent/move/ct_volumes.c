@@ -80,10 +80,8 @@ enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, co
     Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = move_op->worker->vmid;
-    enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_ListOfGuest,
-                                                     &request.base, true, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, true,
+                                        &output, err));
     const Atoll__Storage__V1__ListOfGuestReply *reply = (const Atoll__Storage__V1__ListOfGuestReply *)output;
     const char **volumes = atl_arena_array(&move_op->worker->arena, const char *, reply->n_volume + 1);
     size_t count = 0;
@@ -151,17 +149,13 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
     const ProtobufCMessage *output = NULL;
     atl_ns began = atl_clock_monotonic();
-    enum atl_code code = start_receive_job(move_op, move, snapshot, &receiver, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(start_receive_job(move_op, move, snapshot, &receiver, err));
     move_op->job = receiver->job;
     if (snapshot != NULL && strcmp(receiver->volid, move->to_volid) != 0)
         return atl_fail(err, ATL_E_STATE, move->name,
                         "the target cannot receive snapshots; upgrade it first");
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_OFFERED);
-    code = compute_ct_move_save_notes(move_op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_move_save_notes(move_op, err));
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, move->volid);
     pb_storage_send_request_copy_snapshot(&request, &worker->arena, snapshot);
@@ -171,13 +165,11 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
         atl_arena_strndup(&worker->arena, receiver->volid, strcspn(receiver->volid, ":"));
     request.has_bwlimit_kib_s = move_op->spec->has_limit_kib_s;
     request.bwlimit_kib_s = move_op->spec->limit_kib_s;
-    code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
-                         &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
+                          &output, err));
     char *job = ((const Atoll__Storage__V1__SendReply *)output)->job;
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_SENDING);
-    code = wait_sent(move_op, move, job, err);
+    enum atl_code code = wait_sent(move_op, move, job, err);
     if (code != ATL_OK) {
         compute_guest_cancel_copy(&move_op->worker->guest, job);
         return code;

@@ -47,12 +47,10 @@ static enum atl_code read_until(struct compute_move_link *link, size_t size, atl
 {
     while (link->got < size) {
         size_t got = 0;
-        enum atl_code code =
-            atl_stream_read(link->stream, link->bytes + link->got, size - link->got, deadline, &got, err);
-        if (code == ATL_OK && got == 0)
-            code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node has ended the migration");
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(
+            atl_stream_read(link->stream, link->bytes + link->got, size - link->got, deadline, &got, err));
+        if (got == 0)
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node has ended the migration");
         link->got += got;
     }
     return ATL_OK;
@@ -67,17 +65,13 @@ enum atl_code compute_move_receive_message(struct compute_move_link *link, atl_n
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node is not connected");
     if (link->bytes == NULL)
         link->bytes = atl_alloc0(HEADER_SIZE + MESSAGE_MAX);
-    enum atl_code code = read_until(link, HEADER_SIZE, deadline, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_until(link, HEADER_SIZE, deadline, err));
     link->size = 0;
     for (unsigned int i = 0; i < HEADER_SIZE; i++)
         link->size = link->size << 8 | link->bytes[i];
     if (link->size > MESSAGE_MAX)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "invalid message from the other node");
-    code = read_until(link, HEADER_SIZE + link->size, deadline, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_until(link, HEADER_SIZE + link->size, deadline, err));
     link->got = 0;
     *ret_message = (const Atoll__Qemu__V1__MigrationMessage *)atl_unpack(
         &atl_msg_qemu_v1_MigrationMessage, link->bytes + HEADER_SIZE, link->size, arena);
@@ -120,9 +114,7 @@ enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const cha
                                        struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOfGuestReply *reply = NULL;
-    enum atl_code code = compute_guest_list_volumes(&worker->guest, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_list_volumes(&worker->guest, &reply, err));
     const char **volumes = atl_arena_array(&worker->arena, const char *, reply->n_volume + 1);
     size_t count = 0;
     for (size_t i = 0; i < reply->n_volume; i++)

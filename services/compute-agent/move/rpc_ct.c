@@ -32,28 +32,23 @@ static enum atl_code check_storage_permissions(struct compute_ct_module *module,
     static const char *const allocate_space[] = {"Datastore.AllocateSpace", NULL};
     struct atl_arena *arena = atl_request_arena(request);
     const char **storages = atl_storage_map_targets(map, arena);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; storages[i] != NULL && code == ATL_OK; i++)
-        code =
-            atl_authorizer_require(module->compute->authorizer, atl_request_principal(request),
-                                   atl_arena_format(arena, "/storage/%s", storages[i]), allocate_space, err);
-    return code;
+    for (size_t i = 0; storages[i] != NULL; i++)
+        ATL_TRY(atl_authorizer_require(module->compute->authorizer, atl_request_principal(request),
+                                       atl_arena_format(arena, "/storage/%s", storages[i]), allocate_space,
+                                       err));
+    return ATL_OK;
 }
 
 static enum atl_code check_migrate(struct compute_ct_module *module, struct atl_request *request,
                                    const Atoll__Lxc__V1__MigrateRequest *in, struct atl_error *err)
 {
     struct compute_ct_doc doc;
-    enum atl_code code = compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
     if (strcmp(in->target, module->compute->options.node) == 0)
         return atl_fail(err, ATL_E_INVALID, "target", "the container is already on node '%s'", in->target);
     if (atl_directory_node(directory_of(module), in->target) == NULL)
         return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", in->target);
-    code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&doc), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&doc), err));
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (running && !(in->has_restart && in->restart))
         return atl_fail(err, ATL_E_STATE, in->has_online && in->online ? "online" : "restart",

@@ -48,15 +48,11 @@ static enum atl_code check_outgoing(struct compute_agent *compute, struct atl_re
                         "%s %" PRIu32 " is under high availability; remove its resource first", kind->label,
                         vmid);
     struct compute_remote_guest guest;
-    enum atl_code code =
-        compute_remote_read(kind, atl_arena_strndup(arena, file->bytes, file->size), arena, &guest, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_guest_check_unlocked(kind, compute_remote_lock(&guest), err);
-    if (code == ATL_OK)
-        code = check_maps(target, arena, err);
-    if (code != ATL_OK || !target->remove)
-        return code;
+    ATL_TRY(compute_remote_read(kind, atl_arena_strndup(arena, file->bytes, file->size), arena, &guest, err));
+    ATL_TRY(compute_guest_check_unlocked(kind, compute_remote_lock(&guest), err));
+    ATL_TRY(check_maps(target, arena, err));
+    if (!target->remove)
+        return ATL_OK;
     if (kind == &compute_vm_kind ? guest.vm.main->config->protection : guest.ct.now->config->protection)
         return atl_fail(err, ATL_E_STATE, "delete", "cannot delete %s %" PRIu32 ": it is protected",
                         kind->label, vmid);
@@ -146,9 +142,7 @@ static enum atl_code check_incoming(const struct incoming_op *op, struct atl_err
     struct atl_request *request = op->create.request;
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_remote_guest guest;
-    enum atl_code code = compute_remote_read(op->create.kind, op->in.config, arena, &guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_remote_read(op->create.kind, op->in.config, arena, &guest, err));
     if (op->in.online && op->create.kind != &compute_vm_kind)
         return atl_fail(err, ATL_E_INVALID, "online", "a container cannot move while it runs");
     if (op->in.online && op->is_fake)
@@ -158,6 +152,7 @@ static enum atl_code check_incoming(const struct incoming_op *op, struct atl_err
         return atl_fail(err, ATL_E_INVALID, "volume",
                         "the configuration names %zu volumes, but %zu are given", guest.volume_count,
                         op->in.n_volume);
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < op->in.n_volume; i++)
         code = atl_authorizer_require(compute->authorizer, atl_request_principal(request),
                                       atl_arena_format(arena, "/storage/%s", op->in.volume[i]->storage),

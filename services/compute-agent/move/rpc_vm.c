@@ -50,14 +50,13 @@ static enum atl_code check_storage_permissions(struct compute_vm_module *qemu, s
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_errors errors = {0};
     const char **storages = atl_storage_map_targets(map, arena);
-    enum atl_code code = ATL_OK;
     atl_storage_map_check(map, "targetstorage", &errors);
     if (errors.count > 0)
         return atl_fail(err, ATL_E_INVALID, "targetstorage", "%s", errors.items[0].text);
-    for (size_t i = 0; code == ATL_OK && storages[i] != NULL; i++)
-        code = atl_authorizer_require(qemu->compute->authorizer, atl_request_principal(request),
-                                      atl_arena_format(arena, "/storage/%s", storages[i]), allocate, err);
-    return code;
+    for (size_t i = 0; storages[i] != NULL; i++)
+        ATL_TRY(atl_authorizer_require(qemu->compute->authorizer, atl_request_principal(request),
+                                       atl_arena_format(arena, "/storage/%s", storages[i]), allocate, err));
+    return ATL_OK;
 }
 
 static Atoll__Qemu__V1__Move *build_move(const struct compute_vm_module *qemu,
@@ -87,24 +86,18 @@ static enum atl_code check_migrate(struct compute_vm_module *qemu, struct atl_re
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_file file;
     bool running = compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED;
-    enum atl_code code = check_target(qemu, in->target, err);
-    if (code == ATL_OK)
-        code = compute_vm_check_host_permission(qemu, request, in->has_force && in->force, "force", err);
-    if (code == ATL_OK)
-        code = check_storage_permissions(qemu, request, in->targetstorage, err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_target(qemu, in->target, err));
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, in->has_force && in->force, "force", err));
+    ATL_TRY(check_storage_permissions(qemu, request, in->targetstorage, err));
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (running && !(in->has_online && in->online))
         return atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
     if (in->migration_type != NULL && strcmp(in->migration_type, "insecure") == 0)
         atl_request_warn(request, "migration_type=insecure works like secure: the data is always encrypted");
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     (*ret_spec)->move = build_move(qemu, in, arena);
-    return code;
+    return ATL_OK;
 }
 
 static void answer_migrate(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -281,11 +274,9 @@ static enum atl_code fill_precondition(const struct precondition_op *op,
     const Atoll__Qemu__V1__MigratePreconditionRequest *in = op->in;
     const struct atl_file *storages = atl_tree_cache_get(qemu->compute->tree_cache, "storage.cfg");
     struct compute_file file;
-    enum atl_code code = in->target != NULL ? check_target(qemu, in->target, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    if (in->target != NULL)
+        ATL_TRY(check_target(qemu, in->target, err));
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
     struct check_op check_op = {
         .reply = reply,
         .arena = arena,

@@ -60,10 +60,8 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
     const ProtobufCMessage *output = NULL;
     request.storage = atl_arena_strdup(arena, storage);
     pb_storage_check_request_set_content(&request, "rootdir");
-    enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Check,
-                                                     &request.base, false, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Check, &request.base, false,
+                                        &output, err));
     const Atoll__Storage__V1__CheckReply *reply = (const Atoll__Storage__V1__CheckReply *)output;
     const char **formats = atl_arena_array(arena, const char *, reply->n_format + 1);
     for (size_t i = 0; i < reply->n_format; i++)
@@ -88,17 +86,16 @@ static enum atl_code survey_storages(struct compute_ct_move_op *move_op,
 {
     struct compute_ct_move_storage *storages =
         atl_arena_array(&move_op->worker->arena, struct compute_ct_move_storage, move_op->count + 1);
-    enum atl_code code = ATL_OK;
     target->storages = storages;
-    for (size_t i = 0; i < move_op->count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < move_op->count; i++) {
         const char *storage = move_op->moves[i].to_storage;
         bool is_known = storage == NULL;
         for (size_t k = 0; !is_known && k < target->storage_count; k++)
             is_known = strcmp(storages[k].storage, storage) == 0;
         if (!is_known)
-            code = survey_storage(move_op, storage, &storages[target->storage_count++], err);
+            ATL_TRY(survey_storage(move_op, storage, &storages[target->storage_count++], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code survey_target(struct compute_ct_move_op *move_op, struct compute_ct_move_target *target,
@@ -174,11 +171,8 @@ static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct comp
     if (!move->as_image)
         return ATL_OK;
     pb_storage_path_request_set_volid(&request, move->volid);
-    const enum atl_code code =
-        atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Conversions_MeasureFolder, &request.base, 0,
-                      &move_op->worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Conversions_MeasureFolder, &request.base,
+                          0, &move_op->worker->arena, &output, err));
     move->used_bytes = ((const Atoll__Storage__V1__FolderMeasure *)output)->used_bytes;
     const uint64_t quota_bytes = move->size_bytes;
     move->size_bytes = atl_volid_image_bytes_for(quota_bytes, move->used_bytes);
@@ -240,19 +234,20 @@ static enum atl_code hand_over(struct compute_ct_move_op *move_op, struct atl_er
 /* A copy may take the name of a replica that this step deletes, so the rollback must not keep that name. */
 static enum atl_code update_replica(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
-    enum atl_code code = compute_move_hooks.update_for_ct_move(move_op, err);
-    if (code != ATL_OK || move_op->keep[0] == NULL)
-        return code;
-    code = compute_ct_move_list_target(move_op, &move_op->keep, err);
-    return code == ATL_OK ? compute_ct_move_save_notes(move_op, err) : code;
+    ATL_TRY(compute_move_hooks.update_for_ct_move(move_op, err));
+    if (move_op->keep[0] == NULL)
+        return ATL_OK;
+    ATL_TRY(compute_ct_move_list_target(move_op, &move_op->keep, err));
+    return compute_ct_move_save_notes(move_op, err);
 }
 
 static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = move_op->worker;
     compute_crash_at(worker->task, COMPUTE_CRASH_CT_LOCKED);
-    enum atl_code code = compute_move_hooks.suspend_runs(&worker->guest, err);
-    if (code == ATL_OK && move_op->was_running) {
+    ATL_TRY(compute_move_hooks.suspend_runs(&worker->guest, err));
+    enum atl_code code = ATL_OK;
+    if (move_op->was_running) {
         atl_task_log(worker->task, "shutdown CT %" PRIu32, worker->vmid);
         code = compute_ct_halt_guest(worker, true, err);
         compute_crash_at(worker->task, COMPUTE_CRASH_CT_STOPPED);
@@ -378,13 +373,12 @@ static void finish_migration(struct compute_ct_move_op *move_op)
 static enum atl_code start_again(struct compute_ct_task *worker, struct atl_error *err)
 {
     struct compute_ct_run run;
-    enum atl_code code = compute_ct_read_config(worker, err);
-    if (code == ATL_OK && !worker->driver->running(&worker->host, worker->vmid, &run)) {
-        code = compute_ct_start_guest(worker, err);
-        if (code == ATL_OK)
-            atl_task_log(worker->task, "CT %" PRIu32 " runs here again", worker->vmid);
+    ATL_TRY(compute_ct_read_config(worker, err));
+    if (!worker->driver->running(&worker->host, worker->vmid, &run)) {
+        ATL_TRY(compute_ct_start_guest(worker, err));
+        atl_task_log(worker->task, "CT %" PRIu32 " runs here again", worker->vmid);
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Restores the previous state. Unlocks last, so that recovery repeats an interrupted rollback. */
@@ -414,16 +408,11 @@ static enum atl_code recover_migration(struct compute_ct_move_op *move_op, struc
     struct compute_ct_task *worker = move_op->worker;
     atl_task_log(worker->task, "the migration %s was interrupted", move_op->spec->cut_off);
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_write_note(worker->task, "follows", move_op->spec->cut_off, err);
-    if (code == ATL_OK)
-        code = atl_task_bus(worker->task, &bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_write_note(worker->task, "follows", move_op->spec->cut_off, err));
+    ATL_TRY(atl_task_bus(worker->task, &bus, err));
     if (!compute_ct_move_load_notes(move_op, move_op->spec->cut_off))
-        return ATL_OK;                               /* it had changed nothing */
-    code = compute_ct_move_save_notes(move_op, err); /* in case this worker is killed too */
-    if (code != ATL_OK)
-        return code;
+        return ATL_OK;                                 /* it had changed nothing */
+    ATL_TRY(compute_ct_move_save_notes(move_op, err)); /* in case this worker is killed too */
     compute_handover_init(&move_op->handover, &compute_ct_kind, worker->spec->node, move_op->target,
                           worker->vmid);
     enum compute_side side = compute_handover_resolve(&move_op->handover);
@@ -464,9 +453,7 @@ enum atl_code compute_ct_task_migrate(struct atl_task *task, const uint8_t *spec
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_move_op move_op = {.worker = &worker};
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
     if (worker.spec->move == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
     move_op.spec = worker.spec->move;
@@ -476,10 +463,8 @@ enum atl_code compute_ct_task_migrate(struct atl_task *task, const uint8_t *spec
         return recover_migration(&move_op, err);
     compute_handover_init(&move_op.handover, &compute_ct_kind, worker.spec->node, move_op.target,
                           worker.vmid);
-    code = check_and_lock(&move_op, err);
-    if (code != ATL_OK)
-        return code;
-    code = transfer_guest(&move_op, err);
+    ATL_TRY(check_and_lock(&move_op, err));
+    enum atl_code code = transfer_guest(&move_op, err);
     /* A handover without an answer may still have committed. */
     enum compute_side side =
         code == ATL_OK ? COMPUTE_SIDE_TARGET : compute_handover_resolve(&move_op.handover);

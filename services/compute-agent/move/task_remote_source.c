@@ -70,10 +70,8 @@ static enum atl_code describe_volume(struct source *source, size_t index, struct
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_path_request_set_volid(&request, volume->volid);
-    enum atl_code code = atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0,
-                                       task->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, task->arena,
+                          &output, err));
     const Atoll__Storage__V1__VolumeInfo *info = (const void *)output;
     if (info->parent != NULL)
         return atl_fail(err, ATL_E_STATE, volume->name,
@@ -133,11 +131,8 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
     struct atl_arena *arena = source->task->arena;
     struct compute_remote_guest copy;
     char *firewall = NULL;
-    enum atl_code code = parse_file(source, &copy, err);
-    if (code == ATL_OK)
-        code = compute_guest_read_firewall(source->task, &firewall, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(parse_file(source, &copy, err));
+    ATL_TRY(compute_guest_read_firewall(source->task, &firewall, err));
     if (firewall != NULL)
         atl_peer_param(source->peer, "firewall", firewall);
     for (char ***bridge = compute_remote_bridges(&copy); *bridge != NULL; bridge++)
@@ -152,7 +147,7 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
     if (source->is_live)
         atl_peer_param(source->peer, "online", "1");
     struct json_object *data = NULL;
-    code = atl_peer_post(source->peer, source->path, &data, err);
+    enum atl_code code = atl_peer_post(source->peer, source->path, &data, err);
     /* Without volumes, this request alone creates the guest, even if its answer is lost. */
     source->may_arrive = !source->is_live && source->guest.volume_count == 0 && code != ATL_E_STATE;
     if (code != ATL_OK)
@@ -169,12 +164,11 @@ static enum atl_code poll_target(struct source *source, size_t index, struct atl
 {
     struct json_object *data = NULL;
     atl_peer_param(source->peer, "upid", source->upid);
-    enum atl_code code = atl_peer_get(source->peer, source->path, &data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_peer_get(source->peer, source->path, &data, err));
     const char *result = atl_peer_text(data, "exitstatus");
     const char *text = atl_peer_text(data, "offer");
     size_t offered = 0;
+    enum atl_code code = ATL_OK;
     if (result == NULL) {
         *ret_reached =
             text != NULL && compute_remote_offer_from_text(text, &offered, offer) && offered == index;
@@ -215,9 +209,7 @@ static enum atl_code send_volume(struct source *source, size_t index, struct atl
 {
     struct compute_guest_task *task = source->task;
     struct atl_stream_offer offer = {0};
-    enum atl_code code = wait_for_target(source, index, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(wait_for_target(source, index, &offer, err));
     (void)atl_copy(offer.address, sizeof offer.address, atl_peer_address(source->peer));
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     const ProtobufCMessage *output = NULL;
@@ -225,10 +217,8 @@ static enum atl_code send_volume(struct source *source, size_t index, struct atl
     pb_storage_send_request_set_bwlimit_kib_s(&request, source->spec->limit_kib_s);
     request.offer = atl_stream_offer_pack(&offer, task->arena);
     source->may_arrive = index + 1 == source->guest.volume_count;
-    code = atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, task->arena, &output,
-                         err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, task->arena,
+                          &output, err));
     return compute_remote_wait_copy(task, &source->guest, index,
                                     ((const Atoll__Storage__V1__SendReply *)output)->job, err);
 }
@@ -321,18 +311,13 @@ static void list_renames(const struct source *source, struct compute_move_source
 static enum atl_code send_live(struct source *source, struct compute_move_source *move, struct atl_error *err)
 {
     struct atl_task *task = source->task->task;
-    enum atl_code code = start_target(source, false, err);
-    if (code == ATL_OK)
-        code = wait_for_target(source, 0, &move->offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(start_target(source, false, err));
+    ATL_TRY(wait_for_target(source, 0, &move->offer, err));
     (void)atl_copy(move->offer.address, sizeof move->offer.address, atl_peer_address(source->peer));
     list_renames(source, move);
-    code = compute_move_source_send(move, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_move_source_send(move, err));
     compute_crash_at(task, COMPUTE_CRASH_VM_SENT);
-    code = atl_task_write_note(task, "committing", "1\n", err);
+    enum atl_code code = atl_task_write_note(task, "committing", "1\n", err);
     source->may_arrive = code == ATL_OK;
     return code == ATL_OK ? compute_move_source_hand_over(move, err) : code;
 }
@@ -426,25 +411,19 @@ enum atl_code compute_ct_task_remote(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    enum atl_code code = compute_ct_task_init(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
     SOURCE_AT_EXIT struct source source = {.task = &worker.guest, .spec = worker.spec->outgoing};
     struct compute_ct_run run;
     bool was_running = worker.driver->running(&worker.host, worker.vmid, &run);
     if (was_running && !source.spec->restart)
         return atl_fail(err, ATL_E_STATE, "restart", "CT %" PRIu32 " is running; add --restart 1",
                         worker.vmid);
-    code = connect_target(&source, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(&worker, err);
-    if (code == ATL_OK)
-        code = check_guest(&source, err);
-    if (code == ATL_OK && was_running)
-        code = compute_ct_halt_guest(&worker, true, err);
-    if (code != ATL_OK)
-        return code;
-    code = write_lock(&source, "migrate", err);
+    ATL_TRY(connect_target(&source, err));
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    ATL_TRY(check_guest(&source, err));
+    if (was_running)
+        ATL_TRY(compute_ct_halt_guest(&worker, true, err));
+    enum atl_code code = write_lock(&source, "migrate", err);
     if (code == ATL_OK)
         code = move_guest(&source, was_running, err);
     if (code != ATL_OK && was_running && !source.may_arrive)

@@ -20,33 +20,26 @@ static enum atl_code receive_volume(struct compute_guest_task *task, struct comp
     if (guest->volumes[index].is_cloudinit)
         request.name =
             atl_arena_format(task->arena, "vm-%" PRIu32 "-cloudinit.%s", task->vmid, volume->format);
-    enum atl_code code = atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0,
-                                       task->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0, task->arena,
+                          &output, err));
     const Atoll__Storage__V1__ReceiveReply *reply = (const void *)output;
     struct atl_stream_offer offer;
     guest->volumes[index].new_volid = reply->volid;
     atl_task_log(task->task, "%s: volume '%s'", guest->volumes[index].name, reply->volid);
-    code = atl_stream_offer_unpack(reply->offer, &offer, err);
-    if (code == ATL_OK)
-        code = atl_task_write_note(task->task, COMPUTE_REMOTE_NOTE,
-                                   compute_remote_offer_to_text(index, &offer, task->arena), err);
-    return code == ATL_OK ? compute_remote_wait_copy(task, guest, index, reply->job, err) : code;
+    ATL_TRY(atl_stream_offer_unpack(reply->offer, &offer, err));
+    ATL_TRY(atl_task_write_note(task->task, COMPUTE_REMOTE_NOTE,
+                                compute_remote_offer_to_text(index, &offer, task->arena), err));
+    return compute_remote_wait_copy(task, guest, index, reply->job, err);
 }
 
 enum atl_code compute_guest_receive(struct compute_guest_task *task,
                                     const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err)
 {
     struct compute_remote_guest guest;
-    enum atl_code code = compute_remote_read(task->kind, incoming->config, task->arena, &guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_remote_read(task->kind, incoming->config, task->arena, &guest, err));
     atl_assert(guest.volume_count == incoming->n_volume); /* the method checks it */
-    for (size_t i = 0; code == ATL_OK && i < guest.volume_count; i++)
-        code = receive_volume(task, &guest, incoming, i, err);
-    if (code != ATL_OK)
-        return code;
+    for (size_t i = 0; i < guest.volume_count; i++)
+        ATL_TRY(receive_volume(task, &guest, incoming, i, err));
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_remote_write(&guest, NULL, &text);
     return compute_guest_write_file(task, &text, err);

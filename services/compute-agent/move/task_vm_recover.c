@@ -24,9 +24,9 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
     struct compute_handover handover;
     bool was_running =
         atl_task_read_note(worker->task, worker->spec->upid, "running", &worker->arena)[0] != '\0';
-    enum atl_code code = ATL_OK;
     compute_move_handover_init(worker, worker->spec->node, worker->spec->move->peer, &handover);
     atl_task_log(worker->task, "the migration %s was interrupted", worker->spec->upid);
+    enum atl_code code = ATL_OK;
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays here");
         code = was_running ? compute_qmp_cancel_and_resume(worker, err)
@@ -35,9 +35,7 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
     atl_task_log(worker->task, "the target node owns the guest");
-    code = compute_vm_kill_qemu(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_kill_qemu(worker, err));
     free_noted(worker, "moved");
     compute_vm_remove_run_dir(worker);
     return ATL_OK;
@@ -55,15 +53,15 @@ static enum atl_code free_received_volumes(struct compute_vm_task *worker, struc
     const char **keep = compute_guest_split_lines(noted, &worker->arena);
     if (noted[0] == '\0')
         return ATL_OK;
-    enum atl_code code = compute_move_own_volumes(worker, &volumes, err);
-    for (size_t i = 0; code == ATL_OK && volumes[i] != NULL; i++) {
+    ATL_TRY(compute_move_own_volumes(worker, &volumes, err));
+    for (size_t i = 0; volumes[i] != NULL; i++) {
         bool kept = false;
         for (size_t k = 0; keep[k] != NULL && !kept; k++)
             kept = strcmp(keep[k], volumes[i]) == 0;
         if (!kept)
             compute_guest_free_volumes(&worker->guest, &volumes[i], 1);
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct atl_error *err)
@@ -74,21 +72,19 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
     atl_task_log(worker->task, "the receiving task %s was interrupted", worker->spec->upid);
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays at the source");
-        enum atl_code code = compute_vm_kill_qemu(worker, err);
-        if (code == ATL_OK)
-            code = free_received_volumes(worker, err);
-        if (code == ATL_OK)
-            compute_vm_remove_run_dir(worker);
-        return code;
+        ATL_TRY(compute_vm_kill_qemu(worker, err));
+        ATL_TRY(free_received_volumes(worker, err));
+        compute_vm_remove_run_dir(worker);
+        return ATL_OK;
     }
     atl_task_log(worker->task, "this node owns the guest");
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code == ATL_OK && state == COMPUTE_PAUSED)
-        code = compute_qmp_resume_and_announce(worker, err);
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state == COMPUTE_PAUSED)
+        ATL_TRY(compute_qmp_resume_and_announce(worker, err));
     struct atl_error error = {0};
-    if (code == ATL_OK && compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
+    if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_action_fn *fn, atl_ns limit,
@@ -124,9 +120,8 @@ enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns 
     if (worker->hypervisor == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "libvirt does not answer");
     for (struct atl_wait wait = atl_task_wait(worker->task, limit, 10 * ATL_MS);;) {
-        const enum atl_code code =
-            worker->driver->state(worker->hypervisor, worker->spec->vmid, ret_state, err);
-        if (code != ATL_OK || *ret_state == COMPUTE_STOPPED || !atl_wait_pause(&wait))
-            return code;
+        ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, ret_state, err));
+        if (*ret_state == COMPUTE_STOPPED || !atl_wait_pause(&wait))
+            return ATL_OK;
     }
 }

@@ -121,13 +121,9 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
     const Atoll__Qemu__V1__Move *move = worker->spec->move;
     struct compute_move_input *input = &source->input;
     enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = compute_vm_read_config(worker, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_unlocked(&compute_vm_kind, worker->file.main->state->lock, err);
-    if (code == ATL_OK)
-        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_read_config(worker, err));
+    ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, worker->file.main->state->lock, err));
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     *input =
         (struct compute_move_input){.vmid = worker->spec->vmid,
                                     .file = &worker->file,
@@ -144,7 +140,7 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "online", "the driver '%s' cannot migrate a running guest",
                         worker->driver->name);
     input->volumes = compute_move_volumes(&worker->file, &worker->arena, &input->volume_count);
-    code = query_volumes(source, err);
+    enum atl_code code = query_volumes(source, err);
     if (code == ATL_OK)
         code = compute_move_hooks.plan_move(source, err);
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
@@ -180,8 +176,8 @@ static enum atl_code connect_target(struct compute_move_source *source, struct a
     const Atoll__Qemu__V1__ReceiveReply *reply = (const Atoll__Qemu__V1__ReceiveReply *)output;
     atl_task_log(worker->task, "node '%s' receives the guest in task %s", worker->spec->move->peer,
                  reply->upid);
-    code = atl_stream_offer_unpack(reply->offer, &source->offer, err);
-    return code == ATL_OK ? open_link(source, err) : code;
+    ATL_TRY(atl_stream_offer_unpack(reply->offer, &source->offer, err));
+    return open_link(source, err);
 }
 
 static void add_storage(struct compute_move_source *source, Atoll__Qemu__V1__Ask *ask,
@@ -287,21 +283,17 @@ static enum atl_code lock_guest(struct compute_move_source *source, struct atl_e
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
             atl_buf_printf(&note, "%s\n", source->input.volumes[i].volid);
-    enum atl_code code = atl_task_write_note(worker->task, "moved", note.data != NULL ? note.data : "", err);
-    if (code == ATL_OK && source->was_running)
-        code = atl_task_write_note(worker->task, "running", "1\n", err);
-    if (code == ATL_OK)
-        code = compute_vm_lock_guest(worker, err);
-    if (code == ATL_OK && (worker->guest.file.size != seen.size ||
-                           memcmp(worker->guest.file.bytes, seen.bytes, seen.size) != 0))
-        code = atl_fail(err, ATL_E_CONFLICT, NULL,
+    ATL_TRY(atl_task_write_note(worker->task, "moved", note.data != NULL ? note.data : "", err));
+    if (source->was_running)
+        ATL_TRY(atl_task_write_note(worker->task, "running", "1\n", err));
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    if (worker->guest.file.size != seen.size || memcmp(worker->guest.file.bytes, seen.bytes, seen.size) != 0)
+        return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "the guest's configuration changed during the checks; try again");
-    if (code != ATL_OK)
-        return code;
     worker->file = file; /* the plan borrows from it */
     worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "migrate");
     source->locked = true; /* a failed write may still have committed */
-    code = compute_vm_write_config(worker, err);
+    enum atl_code code = compute_vm_write_config(worker, err);
     compute_guest_release_lock(&worker->guest);
     return code;
 }
@@ -339,25 +331,21 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
     if (offer->n_moving == 0)
         return ATL_OK;
     const uint64_t limit = (compute_move_source_limit(source) / 1024 + offer->n_moving - 1) / offer->n_moving;
-    enum atl_code code = compute_move_track_changes(source, err);
-    if (code == ATL_OK)
-        code = compute_move_send_message(&source->link, "offer", &message, err);
-    if (code == ATL_OK)
-        code = compute_move_source_receive_message(source, "ready", false, &ready, err);
-    for (size_t i = 0, at = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+    ATL_TRY(compute_move_track_changes(source, err));
+    ATL_TRY(compute_move_send_message(&source->link, "offer", &message, err));
+    ATL_TRY(compute_move_source_receive_message(source, "ready", false, &ready, err));
+    for (size_t i = 0, at = 0; i < source->input.volume_count; i++) {
         if (!volumes[i].by_stream)
             continue;
         if (at == ready->n_moved || ready->moved[at]->offer == NULL)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
         atl_task_log(worker->task, "%s: sending a %s stream", volumes[i].name, volumes[i].stream);
-        code = compute_move_send_volume(worker, &volumes[i], ready->moved[at++]->offer, limit, &source->jobs,
-                                        err);
+        ATL_TRY(compute_move_send_volume(worker, &volumes[i], ready->moved[at++]->offer, limit, &source->jobs,
+                                         err));
     }
-    if (code == ATL_OK)
-        code = compute_move_jobs_done(worker, &source->jobs, err);
-    if (code == ATL_OK)
-        source->jobs.count = 0;
-    return code;
+    ATL_TRY(compute_move_jobs_done(worker, &source->jobs, err));
+    source->jobs.count = 0;
+    return ATL_OK;
 }
 
 /* The copy of a linked clone has no base. The target finds the layers of a chain by itself. */
@@ -385,11 +373,8 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     Atoll__Qemu__V1__Prepare *prepare = pb_qemu_prepare_new(&worker->arena);
     ATL_FREE_AT_EXIT char *xml = NULL;
-    enum atl_code code = compute_move_hooks.prepare_move(source, err);
-    if (code == ATL_OK)
-        code = send_streams(source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_move_hooks.prepare_move(source, err));
+    ATL_TRY(send_streams(source, err));
     source->prepare = message.prepare = prepare;
     prepare->moving =
         atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moving *, source->input.volume_count + 1);
@@ -400,6 +385,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
         if (!volume->is_path && volume->generation == NULL)
             atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid, describe_move(volume));
     }
+    enum atl_code code = ATL_OK;
     if (source->input.running)
         code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
     if (source->input.running && !is_remote(source))
@@ -439,11 +425,8 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
         message.connections = compute_move_read_connections(&source->worker);
         pb_qemu_migration_message_set_wants_owned(&message, true); /* an older target ignores it */
     }
-    enum atl_code code = compute_move_send_message(&source->link, "commit", &message, err);
-    if (code == ATL_OK)
-        code = compute_move_source_receive_message(source, "committed", true, &answer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_move_send_message(&source->link, "commit", &message, err));
+    ATL_TRY(compute_move_source_receive_message(source, "committed", true, &answer, err));
     atl_assert(answer != NULL);
     source->committed = true;
     source->is_resuming = strcmp(answer->kind, "owned") == 0;
@@ -542,11 +525,10 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
     uint64_t limit = compute_move_source_limit(source) / 1024;
     size_t count = 0;
     size_t moved = 0;
-    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < source->input.volume_count; i++)
         count +=
             source->input.volumes[i].move == COMPUTE_MOVE_COPY && is_left_behind(&source->input.volumes[i]);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+    for (size_t i = 0; i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->move == COMPUTE_MOVE_NONE)
             continue;
@@ -559,10 +541,10 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
         Atoll__Bus__V1__StreamOffer offer = *to->offer;
         if (is_remote(source)) /* the target listens on all its addresses */
             offer.address = source->offer.address;
-        code = compute_move_send_volume(worker, volume, &offer, limit > 0 ? (limit + count - 1) / count : 0,
-                                        &source->jobs, err);
+        ATL_TRY(compute_move_send_volume(worker, volume, &offer, limit > 0 ? (limit + count - 1) / count : 0,
+                                         &source->jobs, err));
     }
-    return code == ATL_OK ? compute_move_jobs_done(worker, &source->jobs, err) : code;
+    return compute_move_jobs_done(worker, &source->jobs, err);
 }
 
 /* It follows copy_idle_volumes(), which has checked the target's answer. */
@@ -581,8 +563,8 @@ static enum atl_code copy_snapshots(struct compute_move_source *source, struct a
 
 static enum atl_code copy_volumes_at_rest(struct compute_move_source *source, struct atl_error *err)
 {
-    enum atl_code code = copy_idle_volumes(source, err);
-    return code == ATL_OK ? copy_snapshots(source, err) : code;
+    ATL_TRY(copy_idle_volumes(source, err));
+    return copy_snapshots(source, err);
 }
 
 static enum atl_code transfer_live_state(struct compute_move_source *source, struct atl_error *err)
@@ -592,20 +574,19 @@ static enum atl_code transfer_live_state(struct compute_move_source *source, str
 
 enum atl_code compute_move_source_lock(struct compute_move_source *source, struct atl_error *err)
 {
-    enum atl_code code = gather_input(source, err);
-    if (code == ATL_OK && !source->input.running)
+    ATL_TRY(gather_input(source, err));
+    if (!source->input.running)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest stopped during the checks; try again");
-    return code == ATL_OK ? lock_guest(source, err) : code;
+    return lock_guest(source, err);
 }
 
 enum atl_code compute_move_source_send(struct compute_move_source *source, struct atl_error *err)
 {
     static enum atl_code (*const parts[])(struct compute_move_source *, struct atl_error *) = {
         open_link, check_target, prepare_target, copy_idle_volumes, compute_move_source_transfer};
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(parts); i++)
-        code = parts[i](source, err);
-    return code;
+    for (size_t i = 0; i < ATL_COUNT(parts); i++)
+        ATL_TRY(parts[i](source, err));
+    return ATL_OK;
 }
 
 static const struct {

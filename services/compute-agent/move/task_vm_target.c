@@ -88,22 +88,19 @@ static enum atl_code accept_source(struct target *target, struct atl_error *err)
 {
     struct atl_stream_server *server = NULL;
     struct atl_stream_offer offer;
-    enum atl_code code = is_remote(target) ? ATL_OK : note_volumes(target, err);
-    if (code == ATL_OK)
-        code = atl_stream_listen(target->worker.spec->move->address, &server, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    if (!is_remote(target))
+        ATL_TRY(note_volumes(target, err));
+    ATL_TRY(atl_stream_listen(target->worker.spec->move->address, &server, &offer, err));
     target->tunnel = compute_move_tunnel_in(&server, target->run_dir);
-    code = is_remote(target)
-               ? atl_task_write_note(target->worker.task, COMPUTE_REMOTE_NOTE,
-                                     compute_remote_offer_to_text(0, &offer, &target->worker.arena), err)
-               : report_listening(target, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    if (is_remote(target))
+        ATL_TRY(atl_task_write_note(target->worker.task, COMPUTE_REMOTE_NOTE,
+                                    compute_remote_offer_to_text(0, &offer, &target->worker.arena), err));
+    else
+        ATL_TRY(report_listening(target, &offer, err));
     /* libvirt loads while the source connects. The source then learns about a failure. */
     const enum atl_code opened = compute_vm_task_connect(&target->worker, err);
-    code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
-                                       &target->link.stream, opened == ATL_OK ? err : NULL);
+    enum atl_code code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
+                                                     &target->link.stream, opened == ATL_OK ? err : NULL);
     return opened != ATL_OK ? opened : code;
 }
 
@@ -116,10 +113,8 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
     const ProtobufCMessage *output = NULL;
     request.storage = ask->storage;
     request.content = ask->content;
-    enum atl_code code = atl_task_call(target->worker.task, &atl_rpc_storage_v1_Volumes_Check, &request.base,
-                                       0, &target->worker.arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(target->worker.task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,
+                          &target->worker.arena, &output, err));
     const Atoll__Storage__V1__CheckReply *reply = (const Atoll__Storage__V1__CheckReply *)output;
     Atoll__Qemu__V1__HostStorage *info = pb_qemu_host_storage_new(&target->worker.arena);
     info->storage = ask->storage;
@@ -172,8 +167,8 @@ static enum atl_code handle_ask(struct target *target, const Atoll__Qemu__V1__As
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     Atoll__Qemu__V1__HostInfo info = pb_qemu_host_info();
     message.facts = &info;
-    enum atl_code code = fill_info(target, ask, &info, err);
-    return code == ATL_OK ? compute_move_send_message(&target->link, "facts", &message, err) : code;
+    ATL_TRY(fill_info(target, ask, &info, err));
+    return compute_move_send_message(&target->link, "facts", &message, err);
 }
 
 /* --- preparation --- */
@@ -187,10 +182,7 @@ static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__
     for (size_t i = 0; i < offer->n_moving; i++) {
         Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
         moved->name = offer->moving[i]->name;
-        const enum atl_code code =
-            compute_move_receive_volume(worker, offer->moving[i], moved, &target->jobs, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_move_receive_volume(worker, offer->moving[i], moved, &target->jobs, err));
         target->streamed[target->streamed_count++] = moved;
     }
     message.moved = target->streamed;
@@ -218,20 +210,17 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
     struct compute_vm_task *worker = &target->worker;
     Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
     moved->name = planned->name;
-    enum atl_code code = ATL_OK;
     if (planned->generation != NULL)
         moved->volid = planned->volid; /* the replica */
     else if (planned->by_stream)
-        code = find_streamed(target, moved, err);
+        ATL_TRY(find_streamed(target, moved, err));
     else if (compute_move_has_mode(planned, COMPUTE_MOVE_COPY))
-        code = compute_move_receive_volume(worker, planned, moved, &target->jobs, err);
+        ATL_TRY(compute_move_receive_volume(worker, planned, moved, &target->jobs, err));
     else
-        code = compute_move_alloc_volume(worker, planned,
-                                         compute_move_has_mode(planned, COMPUTE_MOVE_RECREATE) &&
-                                             strcmp(planned->name, "tpmstate0") != 0,
-                                         moved, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(compute_move_alloc_volume(worker, planned,
+                                          compute_move_has_mode(planned, COMPUTE_MOVE_RECREATE) &&
+                                              strcmp(planned->name, "tpmstate0") != 0,
+                                          moved, err));
     target->moved[target->moved_count++] = moved;
     atl_task_log(worker->task, "%s: volume '%s'", moved->name, moved->volid);
     return ATL_OK;
@@ -394,10 +383,10 @@ static enum atl_code read_remote_file(struct target *target, struct atl_error *e
 
 static enum atl_code read_locked_file(struct target *target, struct atl_error *err)
 {
-    enum atl_code code = compute_handover_read(&target->handover, &target->found, &target->text, err);
-    if (code == ATL_OK && (!target->found || !compute_move_locked(&target->text, &target->worker.arena)))
+    ATL_TRY(compute_handover_read(&target->handover, &target->found, &target->text, err));
+    if (!target->found || !compute_move_locked(&target->text, &target->worker.arena))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest is not locked for a migration");
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1__Prepare *prepare,
@@ -408,17 +397,16 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     target->prepare = prepare;
     target->jobs.count = 0; /* the streams have arrived */
     target->moved = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, prepare->n_moving + 1);
-    enum atl_code code = is_remote(target) ? read_remote_file(target, err) : read_locked_file(target, err);
-    if (code == ATL_OK)
-        code = compute_file_read(target->text.bytes, target->text.size, &worker->arena, &worker->file, err);
-    for (size_t i = 0; code == ATL_OK && i < prepare->n_moving; i++)
-        code = create_volume(target, prepare->moving[i], err);
-    if (code == ATL_OK)
-        compute_crash_at(worker->task, COMPUTE_CRASH_VM_VOLUMES_CREATED);
-    if (code == ATL_OK && prepare->xml != NULL)
-        code = prepare_running(target, err);
-    if (code != ATL_OK)
-        return code;
+    if (is_remote(target))
+        ATL_TRY(read_remote_file(target, err));
+    else
+        ATL_TRY(read_locked_file(target, err));
+    ATL_TRY(compute_file_read(target->text.bytes, target->text.size, &worker->arena, &worker->file, err));
+    for (size_t i = 0; i < prepare->n_moving; i++)
+        ATL_TRY(create_volume(target, prepare->moving[i], err));
+    compute_crash_at(worker->task, COMPUTE_CRASH_VM_VOLUMES_CREATED);
+    if (prepare->xml != NULL)
+        ATL_TRY(prepare_running(target, err));
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_WAITING);
     message.moved = target->moved;
     message.n_moved = target->moved_count;
@@ -433,28 +421,25 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_begin(state_within, 2 * ATL_MS);
     char status[24];
-    enum atl_code code = compute_qmp_read_status(&target->worker, status, err);
-    while (code == ATL_OK && strcmp(status, "inmigrate") == 0) {
+    ATL_TRY(compute_qmp_read_status(&target->worker, status, err));
+    while (strcmp(status, "inmigrate") == 0) {
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest's state did not arrive");
-        code = compute_qmp_read_status(&target->worker, status, err);
+        ATL_TRY(compute_qmp_read_status(&target->worker, status, err));
     }
-    if (code == ATL_OK && strcmp(status, "paused") != 0)
+    if (strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
-    for (size_t i = 0; code == ATL_OK && i < target->prepare->n_moving; i++)
+    for (size_t i = 0; i < target->prepare->n_moving; i++)
         if (compute_move_has_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
             return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
-    return code;
+    return ATL_OK;
 }
 
 /* Builds the configuration with this node's volume ids and without the lock. */
 static enum atl_code build_target_config(struct target *target, struct atl_buf *out, struct atl_error *err)
 {
     struct compute_file file;
-    enum atl_code code =
-        compute_file_read(target->text.bytes, target->text.size, &target->worker.arena, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_file_read(target->text.bytes, target->text.size, &target->worker.arena, &file, err));
     rename_volumes(target, &file);
     file.main->state->lock = NULL;
     compute_file_write(&file, out);
@@ -475,10 +460,8 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     struct atl_error error = {0};
     if (!atl_revision_equal(target->text.revision, locked))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest's configuration changed during the migration");
-    enum atl_code code = build_target_config(target, &text, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_handover_commit(&target->handover, locked, &text, &error);
+    ATL_TRY(build_target_config(target, &text, err));
+    enum atl_code code = compute_handover_commit(&target->handover, locked, &text, &error);
     while (code == ATL_E_CONFLICT && atl_wait_pause(&wait))
         code = compute_handover_commit(&target->handover, locked, &text, &error);
     if (code == ATL_OK || compute_handover_resolve(&target->handover) == COMPUTE_SIDE_TARGET)
@@ -491,10 +474,8 @@ static enum atl_code replace_reservation(struct target *target, struct atl_error
 {
     struct compute_vm_task *worker = &target->worker;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = build_target_config(target, &text, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_guest_write_file(&worker->guest, &text, err);
+    ATL_TRY(build_target_config(target, &text, err));
+    enum atl_code code = compute_guest_write_file(&worker->guest, &text, err);
     target->may_own = code != ATL_OK && code != ATL_E_CONFLICT;
     if (target->may_own && compute_vm_read_config(worker, NULL) == ATL_OK &&
         worker->file.main->state->lock == NULL)
@@ -536,28 +517,28 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
 {
     struct compute_vm_task *worker = &target->worker;
     bool running = target->prepare != NULL && target->prepare->xml != NULL;
-    enum atl_code code = running ? wait_state(target, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = compute_move_jobs_done(worker, &target->jobs, err);
-    if (code == ATL_OK && running)
+    if (running)
+        ATL_TRY(wait_state(target, err));
+    ATL_TRY(compute_move_jobs_done(worker, &target->jobs, err));
+    if (running)
         compute_move_hooks.track_arrival(worker, target->prepare);
-    if (code == ATL_OK && running && !is_remote(target)) /* another cluster must not open ports here */
+    if (running && !is_remote(target)) /* another cluster must not open ports here */
         compute_move_accept_connections(worker, message->connections);
-    if (code == ATL_OK && target->takes_bitmaps)
+    if (target->takes_bitmaps)
         compute_move_accept_bitmaps(worker, target->prepare);
-    if (code == ATL_OK) {
-        compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
-        atl_task_log(worker->task, "taking over the guest");
-        code = is_remote(target) ? replace_reservation(target, err) : hand_over(target, message, err);
-    }
-    if (code != ATL_OK)
-        return code;
+    compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
+    atl_task_log(worker->task, "taking over the guest");
+    if (is_remote(target))
+        ATL_TRY(replace_reservation(target, err));
+    else
+        ATL_TRY(hand_over(target, message, err));
     target->committed = true;
     compute_crash_at(worker->task, COMPUTE_CRASH_VM_OWNED);
     atl_task_log(worker->task, "this node owns the guest");
     if (message->wants_owned)
         send_result(target, "owned", NULL);
-    code = confirm_handover(target, running && !(message->has_stay_paused && message->stay_paused), err);
+    enum atl_code code =
+        confirm_handover(target, running && !(message->has_stay_paused && message->stay_paused), err);
     struct atl_error error = {0};
     if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);
@@ -569,7 +550,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
 static enum atl_code serve_source(struct target *target, struct atl_error *err)
 {
     enum atl_code code = ATL_OK;
-    while (code == ATL_OK && !target->committed) {
+    while (!target->committed) {
         const Atoll__Qemu__V1__MigrationMessage *message = NULL;
         if (atl_task_stopped(target->worker.task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
@@ -582,19 +563,19 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
         if (code != ATL_OK)
             return code;
         if (strcmp(message->kind, "ask") == 0 && message->ask != NULL)
-            code = handle_ask(target, message->ask, err);
+            ATL_TRY(handle_ask(target, message->ask, err));
         else if (strcmp(message->kind, "offer") == 0 && message->prepare != NULL && !is_remote(target))
-            code = handle_offer(target, message->prepare, err);
+            ATL_TRY(handle_offer(target, message->prepare, err));
         else if (strcmp(message->kind, "prepare") == 0 && message->prepare != NULL)
-            code = handle_prepare(target, message->prepare, err);
+            ATL_TRY(handle_prepare(target, message->prepare, err));
         else if (strcmp(message->kind, "commit") == 0 && target->prepare != NULL)
-            code = handle_commit(target, message, err);
+            ATL_TRY(handle_commit(target, message, err));
         else if (strcmp(message->kind, "refused") == 0 && message->error != NULL)
-            code = atl_fail(err, ATL_E_STATE, NULL, "source node: %s", message->error);
+            return atl_fail(err, ATL_E_STATE, NULL, "source node: %s", message->error);
         else
-            code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the source node");
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the source node");
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Only for a handover that has not committed and no longer can. */

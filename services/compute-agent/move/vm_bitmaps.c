@@ -28,9 +28,7 @@ enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
     for (size_t i = 0; i < prepare->n_bitmap; i++) {
         const char *drive = prepare->bitmap[i]->drive;
         const char *node = NULL;
-        enum atl_code code = compute_qmp_find_node(worker, drive, &node, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_qmp_find_node(worker, drive, &node, err));
         if (i == 0 || strcmp(drive, prepare->bitmap[i - 1]->drive) != 0) {
             bitmaps = json_object_new_array();
             compute_json_append(nodes, COMPUTE_JSON({"node-name", .text = node}, {"alias", .text = drive},

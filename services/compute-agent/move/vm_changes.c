@@ -36,19 +36,16 @@ void compute_move_forget_changes(struct compute_move_source *source)
 
 enum atl_code compute_move_track_changes(struct compute_move_source *source, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     compute_move_forget_changes(source);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++) {
+    for (size_t i = 0; i < source->input.volume_count; i++) {
         const char *node = NULL;
         if (!is_tracked(&source->input.volumes[i]))
             continue;
-        code = compute_qmp_find_node(&source->worker, source->input.volumes[i].name, &node, err);
-        if (code == ATL_OK)
-            code =
-                compute_qmp_run(&source->worker, "block-dirty-bitmap-add",
-                                COMPUTE_JSON({"node", .text = node}, {"name", .text = STREAM_BITMAP}), err);
+        ATL_TRY(compute_qmp_find_node(&source->worker, source->input.volumes[i].name, &node, err));
+        ATL_TRY(compute_qmp_run(&source->worker, "block-dirty-bitmap-add",
+                                COMPUTE_JSON({"node", .text = node}, {"name", .text = STREAM_BITMAP}), err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- one job for one disk --- */
@@ -63,9 +60,7 @@ static enum atl_code start_job(struct compute_vm_task *worker, const struct comp
                                struct atl_error *err)
 {
     const char *node = NULL;
-    const enum atl_code code = compute_qmp_find_node(worker, volume->name, &node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_find_node(worker, volume->name, &node, err));
     compute_qmp_dismiss_job(worker, job_of(worker, volume));
     const char *bitmap =
         volume->by_stream ? STREAM_BITMAP
@@ -136,34 +131,28 @@ static enum atl_code run_pass(struct compute_move_source *source, const struct c
                               struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    enum atl_code code = set_paused(source, true, err);
-    if (code == ATL_OK)
-        code = start_job(worker, volume, err);
-    if (code == ATL_OK)
-        code = set_paused(source, false, err);
-    if (code == ATL_OK)
-        code = wait_for_job(worker, volume, false, err);
-    if (code == ATL_OK)
-        code = set_paused(source, true, err);
-    if (code == ATL_OK)
-        code = wait_for_job(worker, volume, true, err);
-    return code == ATL_OK ? set_paused(source, false, err) : code;
+    ATL_TRY(set_paused(source, true, err));
+    ATL_TRY(start_job(worker, volume, err));
+    ATL_TRY(set_paused(source, false, err));
+    ATL_TRY(wait_for_job(worker, volume, false, err));
+    ATL_TRY(set_paused(source, true, err));
+    ATL_TRY(wait_for_job(worker, volume, true, err));
+    return set_paused(source, false, err);
 }
 
 /* A stream may take hours, and the guest is paused for the changes that remain. */
 static enum atl_code catch_up(struct compute_move_source *source, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < PASSES_MAX * source->input.volume_count; i++) {
+    for (size_t i = 0; i < PASSES_MAX * source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i % source->input.volume_count];
         const uint64_t bytes = is_tracked(volume) ? count_changes(&source->worker, volume) : 0;
         if (bytes <= SMALL_PASS_BYTES)
             continue;
         atl_task_log(source->worker.task, "%s: sending %" PRIu64 " MiB of changes", volume->name,
                      bytes >> 20);
-        code = run_pass(source, volume, err);
+        ATL_TRY(run_pass(source, volume, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- the last changes --- */
@@ -171,10 +160,9 @@ static enum atl_code catch_up(struct compute_move_source *source, struct atl_err
 static enum atl_code switch_to_mirror(struct compute_move_source *source,
                                       const struct compute_move_volume *volume, struct atl_error *err)
 {
-    enum atl_code code = start_job(&source->worker, volume, err);
-    if (code == ATL_OK)
-        code = wait_for_job(&source->worker, volume, true, err);
-    return code == ATL_OK ? compute_move_start_mirror(source, volume, err) : code;
+    ATL_TRY(start_job(&source->worker, volume, err));
+    ATL_TRY(wait_for_job(&source->worker, volume, true, err));
+    return compute_move_start_mirror(source, volume, err);
 }
 
 /* QEMU cannot start a mirror from a bitmap, so the guest must not write between the two steps. */
@@ -184,18 +172,17 @@ enum atl_code compute_move_mirror_copies(struct compute_move_source *source, str
     size_t first = 0;
     while (first < source->input.volume_count && !compute_move_has_copy(&volumes[first]))
         first++;
-    enum atl_code code = catch_up(source, err);
-    if (code != ATL_OK || first == source->input.volume_count)
-        return code;
+    ATL_TRY(catch_up(source, err));
+    if (first == source->input.volume_count)
+        return ATL_OK;
     const atl_ns began = atl_clock_monotonic();
-    code = set_paused(source, true, err);
-    for (size_t i = first; code == ATL_OK && i < source->input.volume_count; i++)
+    ATL_TRY(set_paused(source, true, err));
+    for (size_t i = first; i < source->input.volume_count; i++)
         if (compute_move_has_copy(&volumes[i]))
-            code = switch_to_mirror(source, &volumes[i], err);
-    if (code == ATL_OK)
-        code = set_paused(source, false, err);
-    if (code == ATL_OK && source->was_running)
+            ATL_TRY(switch_to_mirror(source, &volumes[i], err));
+    ATL_TRY(set_paused(source, false, err));
+    if (source->was_running)
         atl_task_log(source->worker.task, "the last changes to the disks held the guest for %" PRId64 " ms",
                      (atl_clock_monotonic() - began) / ATL_MS);
-    return code;
+    return ATL_OK;
 }

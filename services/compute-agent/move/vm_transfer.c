@@ -62,13 +62,9 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
     struct compute_vm_task *worker = &source->worker;
     const char *name = NULL;
     uint64_t limit = compute_move_source_limit(source);
-    enum atl_code code = compute_qmp_find_node(worker, volume->name, &name, err);
-    if (code == ATL_OK)
-        code = limit_by_storage(worker, volume->storage, &limit, err);
-    if (code == ATL_OK)
-        code = limit_by_storage(worker, volume->to_storage, &limit, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_find_node(worker, volume->name, &name, err));
+    ATL_TRY(limit_by_storage(worker, volume->storage, &limit, err));
+    ATL_TRY(limit_by_storage(worker, volume->to_storage, &limit, err));
     /* The job stays listed after its end, so that its error can be read. An earlier attempt may have left
      * one. */
     const char *job = atl_arena_format(&worker->arena, "move-%s", volume->name);
@@ -93,12 +89,10 @@ static enum atl_code poll_mirrors(struct compute_move_source *source, bool *ret_
         if (source->input.volumes[i].move != COMPUTE_MOVE_MIRROR)
             continue;
         (void)snprintf(name, sizeof name, "move-%.24s", source->input.volumes[i].name);
-        enum atl_code code = compute_qmp_read_job(&source->worker, name, &job, err);
-        if (code == ATL_OK && job.error[0] != '\0')
-            code = atl_fail(err, ATL_E_IO, source->input.volumes[i].name, "%s: %s",
+        ATL_TRY(compute_qmp_read_job(&source->worker, name, &job, err));
+        if (job.error[0] != '\0')
+            return atl_fail(err, ATL_E_IO, source->input.volumes[i].name, "%s: %s",
                             source->input.volumes[i].name, job.error);
-        if (code != ATL_OK)
-            return code;
         *ret_ready = *ret_ready && job.ready;
         *ret_done += job.done;
         *ret_total += job.total;
@@ -123,17 +117,16 @@ static enum atl_code start_mirrors(struct compute_move_source *source, struct at
 {
     struct compute_vm_task *worker = &source->worker;
     char socket[128];
-    enum atl_code code = open_tunnel(source, "nbd", &source->nbd, socket, err);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
+    ATL_TRY(open_tunnel(source, "nbd", &source->nbd, socket, err));
+    for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
-            code = compute_qmp_open_remote(worker, source->input.volumes[i].name, socket, err);
-    if (code == ATL_OK)
-        code = compute_move_mirror_copies(source, err);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
+            ATL_TRY(compute_qmp_open_remote(worker, source->input.volumes[i].name, socket, err));
+    ATL_TRY(compute_move_mirror_copies(source, err));
+    for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
             !compute_move_has_copy(&source->input.volumes[i]))
-            code = compute_move_start_mirror(source, &source->input.volumes[i], err);
-    return code;
+            ATL_TRY(compute_move_start_mirror(source, &source->input.volumes[i], err));
+    return ATL_OK;
 }
 
 /* Returns when the disks are in sync and QEMU mirrors each new write. */
@@ -141,15 +134,12 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
 {
     struct compute_vm_task *worker = &source->worker;
     atl_ns logged_at = atl_clock_monotonic();
-    enum atl_code code = start_mirrors(source, err);
-    for (bool ready = false; code == ATL_OK && !ready;) {
+    ATL_TRY(start_mirrors(source, err));
+    for (bool ready = false; !ready;) {
         uint64_t done = 0;
         uint64_t total = 0;
-        code = poll_mirrors(source, &ready, &done, &total, err);
-        if (code == ATL_OK)
-            code = check_not_stopped(source, err);
-        if (code != ATL_OK)
-            break;
+        ATL_TRY(poll_mirrors(source, &ready, &done, &total, err));
+        ATL_TRY(check_not_stopped(source, err));
         atl_task_progress(worker->task, total > 0 ? 0.7 * (double)done / (double)total : 0,
                           "disks: %.0f of %.0f MiB", mib(done), mib(total));
         if (ready || atl_clock_monotonic() - logged_at > log_period)
@@ -159,7 +149,7 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
         if (!ready)
             atl_task_pause(source->worker.task, poll_period);
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Waits until the last writes of the drive have reached the target. Errors: ATL_E_IO a write failed. */
@@ -169,15 +159,12 @@ static enum atl_code wait_for_mirror_end(struct compute_move_source *source, con
     struct compute_vm_task *worker = &source->worker;
     const char *name = atl_arena_format(&worker->arena, "move-%s", drive);
     struct compute_qmp_job job = {0};
-    enum atl_code code = compute_qmp_read_job(worker, name, &job, err);
-    while (code == ATL_OK && !job.concluded) {
+    ATL_TRY(compute_qmp_read_job(worker, name, &job, err));
+    while (!job.concluded) {
         atl_task_pause(source->worker.task, quick_poll_period);
-        code = check_not_stopped(source, err);
-        if (code == ATL_OK)
-            code = compute_qmp_read_job(worker, name, &job, err);
+        ATL_TRY(check_not_stopped(source, err));
+        ATL_TRY(compute_qmp_read_job(worker, name, &job, err));
     }
-    if (code != ATL_OK)
-        return code;
     if (job.error[0] != '\0')
         return atl_fail(err, ATL_E_IO, drive, "%s: %s", drive, job.error);
     compute_qmp_dismiss_job(worker, name);
@@ -192,18 +179,18 @@ static enum atl_code end_mirrors(struct compute_move_source *source, struct atl_
     bool ready = false;
     uint64_t done = 0;
     uint64_t total = 0;
-    enum atl_code code = poll_mirrors(source, &ready, &done, &total, err); /* reports a job that has failed */
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
+    ATL_TRY(poll_mirrors(source, &ready, &done, &total, err)); /* reports a job that has failed */
+    for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
-            code = compute_qmp_run(
+            ATL_TRY(compute_qmp_run(
                 worker, "block-job-cancel",
                 COMPUTE_JSON({"device", .text = atl_arena_format(&worker->arena, "move-%s",
                                                                  source->input.volumes[i].name)}),
-                err);
-    for (size_t i = 0; code == ATL_OK && i < source->input.volume_count; i++)
+                err));
+    for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
-            code = wait_for_mirror_end(source, source->input.volumes[i].name, err);
-    return code;
+            ATL_TRY(wait_for_mirror_end(source, source->input.volumes[i].name, err));
+    return ATL_OK;
 }
 
 /* --- memory --- */
@@ -229,35 +216,31 @@ enum atl_code compute_move_source_configure(struct compute_move_source *source, 
     struct compute_vm_task *worker = &source->worker;
     const uint64_t limit = compute_move_source_limit(source);
     /* Mirrors must end after the guest's last write and before its final state. */
-    enum atl_code code =
-        compute_qmp_set_capability(worker, "pause-before-switchover", any_mirror(source), err);
-    if (code == ATL_OK) /* until the target has agreed to take them */
-        code = compute_qmp_set_capability(worker, "dirty-bitmaps", false, err);
-    if (code == ATL_OK) /* QEMU slows a guest down that changes its memory faster than the link carries it */
-        code = compute_qmp_set_capability(worker, "auto-converge", true, err);
-    if (code == ATL_OK)
-        code = set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err);
-    return code == ATL_OK ? set_parameter(source, "downtime-limit", downtime_of(source), err) : code;
+    ATL_TRY(compute_qmp_set_capability(worker, "pause-before-switchover", any_mirror(source), err));
+    /* until the target has agreed to take them */
+    ATL_TRY(compute_qmp_set_capability(worker, "dirty-bitmaps", false, err));
+    /* QEMU slows a guest down that changes its memory faster than the link carries it */
+    ATL_TRY(compute_qmp_set_capability(worker, "auto-converge", true, err));
+    ATL_TRY(set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err));
+    return set_parameter(source, "downtime-limit", downtime_of(source), err);
 }
 
 static enum atl_code enable_bitmaps(struct compute_move_source *source, struct atl_error *err)
 {
-    const enum atl_code code = compute_move_map_bitmaps(&source->worker, source->prepare, err);
-    return code == ATL_OK ? compute_qmp_set_capability(&source->worker, "dirty-bitmaps", true, err) : code;
+    ATL_TRY(compute_move_map_bitmaps(&source->worker, source->prepare, err));
+    return compute_qmp_set_capability(&source->worker, "dirty-bitmaps", true, err);
 }
 
 static enum atl_code start_memory(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     char socket[128];
-    enum atl_code code = open_tunnel(source, "ram", &source->ram, socket, err);
-    if (code == ATL_OK && source->ready->takes_bitmaps)
-        code = enable_bitmaps(source, err);
-    if (code == ATL_OK)
-        code = compute_qmp_run(
-            worker, "migrate",
-            COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s", socket)}), err);
-    return code;
+    ATL_TRY(open_tunnel(source, "ram", &source->ram, socket, err));
+    if (source->ready->takes_bitmaps)
+        ATL_TRY(enable_bitmaps(source, err));
+    return compute_qmp_run(worker, "migrate",
+                           COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s", socket)}),
+                           err);
 }
 
 /* Raises the downtime limit if the guest dirties memory faster than the link can carry it. */
@@ -313,10 +296,9 @@ static enum atl_code handle_state(struct compute_move_source *source,
         return ATL_OK;
     }
     if (has_status(state, "pre-switchover")) {
-        enum atl_code code = end_mirrors(source, err);
-        return code == ATL_OK ? compute_qmp_run(worker, "migrate-continue",
-                                                COMPUTE_JSON({"state", .text = "pre-switchover"}), err)
-                              : code;
+        ATL_TRY(end_mirrors(source, err));
+        return compute_qmp_run(worker, "migrate-continue", COMPUTE_JSON({"state", .text = "pre-switchover"}),
+                               err);
     }
     return has_status(state, "active") ? adapt_downtime(source, state, downtime_ms, err) : ATL_OK;
 }
@@ -327,24 +309,20 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
     atl_ns logged_at = 0;
     /* A query slows QEMU down. Its connection shows the end, but not the pause before the switchover. */
     const atl_ns period = any_mirror(source) ? poll_period : slow_poll_period;
-    enum atl_code code = any_mirror(source) ? mirror_disks(source, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = start_memory(source, err);
-    if (code == ATL_OK)
-        compute_crash_at(source->worker.task, COMPUTE_CRASH_VM_SENDING);
-    for (bool done = false; code == ATL_OK && !done;) {
+    if (any_mirror(source))
+        ATL_TRY(mirror_disks(source, err));
+    ATL_TRY(start_memory(source, err));
+    compute_crash_at(source->worker.task, COMPUTE_CRASH_VM_SENDING);
+    for (bool done = false; !done;) {
         struct compute_qmp_migration state = {0};
         compute_move_tunnel_wait_close(source->ram, period);
-        code = compute_qmp_read_migration(&source->worker, &state, err);
-        if (code == ATL_OK)
-            code = handle_state(source, &state, &downtime_ms, &done, err);
-        if (code == ATL_OK && !done)
-            code = check_not_stopped(source, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_qmp_read_migration(&source->worker, &state, err));
+        ATL_TRY(handle_state(source, &state, &downtime_ms, &done, err));
+        if (!done)
+            ATL_TRY(check_not_stopped(source, err));
         bool line = done || atl_clock_monotonic() - logged_at > log_period;
         logged_at = line ? atl_clock_monotonic() : logged_at;
         report_progress(source, &state, line);
     }
-    return code;
+    return ATL_OK;
 }

@@ -39,10 +39,9 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                              : planned->size_bytes;
     pb_storage_alloc_request_set_format_is_wish(&request, true);
     pb_storage_alloc_request_set_may_be_dirty(&request, strcmp(planned->name, "tpmstate0") != 0);
-    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
-    if (code == ATL_OK)
-        ret_moved->volid = volume->volid;
-    return code;
+    ATL_TRY(compute_guest_alloc_volume(&worker->guest, &request, &volume, err));
+    ret_moved->volid = volume->volid;
+    return ATL_OK;
 }
 
 /* The volume keeps this name if it is free on the target. An image that becomes raw loses its extension. */
@@ -86,15 +85,13 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
     request.has_used_bytes = planned->has_used_bytes;
     request.used_bytes = planned->used_bytes;
     request.stream = request.has_stream = planned->by_stream;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0, &worker->arena,
+                          &output, err));
     const Atoll__Storage__V1__ReceiveReply *reply = (const Atoll__Storage__V1__ReceiveReply *)output;
     ret_moved->volid = reply->volid;
     ret_moved->offer = reply->offer;
-    code = add_job(worker, jobs, planned->name, reply->job, err);
-    return code == ATL_OK ? note_jobs(worker, jobs, err) : code;
+    ATL_TRY(add_job(worker, jobs, planned->name, reply->job, err));
+    return note_jobs(worker, jobs, err);
 }
 
 /* --- source --- */
@@ -113,11 +110,9 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
     request.as_raw = request.has_as_raw = volume->as_raw;
     request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);
     pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0,
-                                       &worker->arena, &output, err);
-    return code == ATL_OK ? add_job(worker, jobs, volume->name,
-                                    ((const Atoll__Storage__V1__SendReply *)output)->job, err)
-                          : code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
+                          &output, err));
+    return add_job(worker, jobs, volume->name, ((const Atoll__Storage__V1__SendReply *)output)->job, err);
 }
 
 static enum atl_code receive_snapshot(struct compute_vm_task *worker,
@@ -151,9 +146,7 @@ static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct 
     const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
     const ProtobufCMessage *output = NULL;
     atl_assert(to_volid != NULL);
-    enum atl_code code = receive_snapshot(worker, volume, to_volid, name, &receiver, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(receive_snapshot(worker, volume, to_volid, name, &receiver, err));
     if (strcmp(receiver->volid, to_volid) != 0)
         return atl_fail(err, ATL_E_STATE, volume->name,
                         "the target cannot receive snapshots; upgrade it first");
@@ -163,13 +156,11 @@ static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct 
     request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);
     pb_storage_send_request_copy_snapshot(&request, &worker->arena, name);
     pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
-    code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
-                         &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
+                          &output, err));
     const struct compute_volume_copy copy = {((const Atoll__Storage__V1__SendReply *)output)->job,
                                              volume->name, 1, 0};
-    code = compute_guest_wait_copy(&worker->guest, &copy, err);
+    enum atl_code code = compute_guest_wait_copy(&worker->guest, &copy, err);
     if (code != ATL_OK)
         compute_guest_cancel_copy(&worker->guest, copy.job);
     return code;
@@ -179,14 +170,13 @@ enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
                                           const struct compute_move_volume *volume, const char *to_volid,
                                           uint64_t limit_kib_s, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     for (const char **name =
              compute_move_snapshots_beside(&worker->file, worker->spec->vmid, volume, &worker->arena);
-         code == ATL_OK && *name != NULL; name++) {
+         *name != NULL; name++) {
         atl_task_log(worker->task, "%s: copying snapshot '%s'", volume->name, *name);
-        code = send_snapshot(worker, volume, to_volid, *name, limit_kib_s, err);
+        ATL_TRY(send_snapshot(worker, volume, to_volid, *name, limit_kib_s, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- both --- */
@@ -194,13 +184,12 @@ enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
 enum atl_code compute_move_jobs_done(struct compute_vm_task *worker, const struct compute_move_jobs *jobs,
                                      struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < jobs->count; i++) {
+    for (size_t i = 0; i < jobs->count; i++) {
         double share = 1 / (double)jobs->count;
         const struct compute_volume_copy copy = {jobs->ids[i], jobs->names[i], (double)i * share, share};
-        code = compute_guest_wait_copy(&worker->guest, &copy, err);
+        ATL_TRY(compute_guest_wait_copy(&worker->guest, &copy, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compute_move_jobs *jobs)

@@ -106,8 +106,8 @@ static enum atl_code select_guests(struct selection *selection, struct atl_error
     struct compute_agent *compute = selection->compute;
     if (!atl_tree_cache_ready(compute->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the node's guests are not known yet, try again");
-    enum atl_code code = check_named_guests(selection, err);
-    for (size_t i = 0; i < compute->module_count && code == ATL_OK; i++) {
+    ATL_TRY(check_named_guests(selection, err));
+    for (size_t i = 0; i < compute->module_count; i++) {
         struct compute_status status = {.arena = selection->arena};
         if (compute->modules[i]->status == NULL)
             continue;
@@ -117,10 +117,10 @@ static enum atl_code select_guests(struct selection *selection, struct atl_error
         if (selection->count > 0)
             memcpy(more, selection->guests, selection->count * sizeof *more);
         selection->guests = more;
-        for (size_t k = 0; k < status.guest_count && code == ATL_OK; k++)
-            code = add_guest(selection, status.guests[k], err);
+        for (size_t k = 0; k < status.guest_count; k++)
+            ATL_TRY(add_guest(selection, status.guests[k], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Reads a setting of the current configuration, ignoring snapshots and pending changes. */

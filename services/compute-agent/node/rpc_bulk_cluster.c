@@ -35,8 +35,8 @@ static enum atl_code require_privilege(const struct bulk_op *op, const char *pat
 static enum atl_code check_guest_permission(const struct bulk_op *op, uint32_t vmid, struct atl_error *err)
 {
     const char *path = atl_arena_format(op->arena, "/vms/%" PRIu32, vmid);
-    enum atl_code code = require_privilege(op, path, op->privilege, err);
-    return code == ATL_OK && op->spec.to_disk ? require_privilege(op, path, "VM.Config.Disk", err) : code;
+    ATL_TRY(require_privilege(op, path, op->privilege, err));
+    return op->spec.to_disk ? require_privilege(op, path, "VM.Config.Disk", err) : ATL_OK;
 }
 
 static bool is_named(const struct bulk_op *op, uint32_t vmid)

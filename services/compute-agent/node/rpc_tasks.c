@@ -30,9 +30,7 @@ static enum atl_code check_task_permission(struct compute_agent *compute, struct
                                            const char *upid, const char *const *privs, struct atl_error *err)
 {
     struct atl_upid parts;
-    enum atl_code code = atl_upid_from_text(upid, &parts, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_upid_from_text(upid, &parts, err));
     if (atl_upid_owned_by(parts.user, atl_task_owner(request)) || has_node_privilege(compute, request, privs))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/nodes/%s, %s)", compute->options.node,

@@ -58,10 +58,10 @@ static enum atl_code request_task(struct bulk *bulk, const Atoll__Node__V1__AllI
     const ProtobufCMessage *output = NULL;
     const struct atl_task_call call = {
         .rpc = rpc, .input = input, .node = is_remote(bulk, item) ? item->node : NULL};
-    enum atl_code code = atl_task_call_at(bulk->task, &call, &bulk->arena, &output, err);
-    if (code == ATL_OK && !atl_copy(upid, ATL_UPID_MAX, ((const Atoll__Task__V1__TaskRef *)output)->upid))
-        code = atl_fail(err, ATL_E_INTERNAL, NULL, "the guest's task has no id");
-    return code;
+    ATL_TRY(atl_task_call_at(bulk->task, &call, &bulk->arena, &output, err));
+    if (!atl_copy(upid, ATL_UPID_MAX, ((const Atoll__Task__V1__TaskRef *)output)->upid))
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "the guest's task has no id");
+    return ATL_OK;
 }
 
 static enum atl_code start_vm_task(struct bulk *bulk, const Atoll__Node__V1__AllItem *item,

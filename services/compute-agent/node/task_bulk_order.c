@@ -68,11 +68,9 @@ enum atl_code compute_node_sort_items(struct atl_task *task, Atoll__Node__V1__Al
     struct compute_startup *list = atl_arena_array(arena, struct compute_startup, spec->n_item + 1);
     Atoll__Node__V1__AllItem **sorted = atl_arena_array(arena, Atoll__Node__V1__AllItem *, spec->n_item + 1);
     struct atl_bus *bus = NULL;
-    enum atl_code code = atl_task_bus(task, &bus, err);
-    for (size_t i = 0; code == ATL_OK && i < spec->n_item; i++)
-        code = read_startup(bus, spec->item[i], &list[i], err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(task, &bus, err));
+    for (size_t i = 0; i < spec->n_item; i++)
+        ATL_TRY(read_startup(bus, spec->item[i], &list[i], err));
     compute_startup_sort(list, spec->n_item);
     if (strcmp(spec->verb, "start") == 0)
         order_start(spec, list, sorted);

@@ -20,10 +20,9 @@ enum atl_code compute_clone_check_shared(struct compute_clone *clone,
     if (clone->target == NULL || strchr(volume->volid, ':') == NULL)
         return ATL_OK;
     const char *storage = storage_of(clone, volume);
-    const enum atl_code code =
-        compute_guest_check_storage(clone->guest, storage, clone->target, &status, err);
-    if (code != ATL_OK || (status->shared && status->reason == NULL))
-        return code;
+    ATL_TRY(compute_guest_check_storage(clone->guest, storage, clone->target, &status, err));
+    if (status->shared && status->reason == NULL)
+        return ATL_OK;
     return atl_fail(
         err, ATL_E_STATE, "target",
         "can't clone to node '%s': %s: storage '%s' is not shared with node '%s'; clone on this node, "
@@ -59,21 +58,15 @@ static enum atl_code add_volume(struct compute_clone *clone, const struct comput
 enum atl_code compute_clone_run(struct compute_clone *clone, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = clone->hooks->hold_source(clone, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(clone->hooks->hold_source(clone, err));
     const struct compute_clone_volume *volumes = clone->hooks->volumes(clone);
-    code = check_target(clone, volumes, err);
-    if (code == ATL_OK && clone->hooks->begin_copies != NULL)
-        code = clone->hooks->begin_copies(clone, err);
-    for (const struct compute_clone_volume *volume = volumes; code == ATL_OK && volume->name != NULL;
-         volume++)
-        code = volume->stays ? ATL_OK : add_volume(clone, volume, err);
-    if (code == ATL_OK)
-        code = clone->hooks->complete(clone, &text, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_handover_clone(clone->guest, clone->target, &text, err);
+    ATL_TRY(check_target(clone, volumes, err));
+    if (clone->hooks->begin_copies != NULL)
+        ATL_TRY(clone->hooks->begin_copies(clone, err));
+    for (const struct compute_clone_volume *volume = volumes; volume->name != NULL; volume++)
+        ATL_TRY(volume->stays ? ATL_OK : add_volume(clone, volume, err));
+    ATL_TRY(clone->hooks->complete(clone, &text, err));
+    enum atl_code code = compute_handover_clone(clone->guest, clone->target, &text, err);
     clone->may_exist = code != ATL_E_CONFLICT;
     return code;
 }

@@ -35,11 +35,8 @@ static enum atl_code settle_once(struct compute_op *op, struct atl_error *err)
         return code == ATL_E_ABSENT ? ATL_OK : code;
     op->failure.code = ATL_OK;
     if (op->is_repair)
-        code = compute_guest_stop_volume_jobs(op->guest, err);
-    if (code == ATL_OK)
-        code = op->operation->settle(op, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(compute_guest_stop_volume_jobs(op->guest, err));
+    ATL_TRY(op->operation->settle(op, err));
     compute_op_crash_at(op, "settled");
     return op->kind->unlock(op, err);
 }
@@ -65,14 +62,11 @@ enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err)
 
 enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
 {
-    enum atl_code code = op->kind->begin(op, err);
-    if (code == ATL_OK)
-        code = op->operation->check(op, err);
-    if (code == ATL_OK)
-        code = op->kind->lock(op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(op->kind->begin(op, err));
+    ATL_TRY(op->operation->check(op, err));
+    ATL_TRY(op->kind->lock(op, err));
     compute_op_crash_at(op, "locked");
+    enum atl_code code = ATL_OK;
     if (op->operation->work != NULL)
         code = op->operation->work(op, err);
     compute_op_crash_at(op, "worked");

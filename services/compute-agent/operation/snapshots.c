@@ -18,11 +18,10 @@ static enum atl_code run_optional(compute_op_step_fn *step, struct compute_op *o
 
 static enum atl_code check_volumes(struct compute_op *op, const char *snapname, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (const struct compute_op_volume *volume = op->kind->volumes(op, snapname);
-         code == ATL_OK && volume->name != NULL; volume++)
-        code = op->kind->snapshot_hooks->check_volume(op, volume, err);
-    return code;
+    for (const struct compute_op_volume *volume = op->kind->volumes(op, snapname); volume->name != NULL;
+         volume++)
+        ATL_TRY(op->kind->snapshot_hooks->check_volume(op, volume, err));
+    return ATL_OK;
 }
 
 /* --- delete --- */
@@ -67,9 +66,7 @@ static enum atl_code check_storages(struct compute_op *op, struct atl_error *err
         if (!compute_op_owns(op, volume))
             continue;
         const char *storage = atl_arena_strndup(op->guest->arena, volume->volid, strcspn(volume->volid, ":"));
-        const enum atl_code code = compute_guest_check_storage(op->guest, storage, NULL, &status, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_check_storage(op->guest, storage, NULL, &status, err));
         if (status->reason != NULL)
             return atl_fail(err, ATL_E_STATE, NULL, "%s: %s; with force, the snapshot's data stays there",
                             volume->name, status->reason);
@@ -83,17 +80,16 @@ static enum atl_code check_deletion(struct compute_op *op, struct atl_error *err
     struct atl_section *section = compute_snapshots_require(&snapshots, op->snapname, false, err);
     if (section == NULL)
         return ATL_E_ABSENT;
-    const enum atl_code code = op->force ? ATL_OK : check_storages(op, err);
-    if (code != ATL_OK)
-        return code;
+    if (!op->force)
+        ATL_TRY(check_storages(op, err));
     compute_snapshots_set(&snapshots, section, "snapstate", "delete");
     return run_optional(op->kind->snapshot_hooks->plan_deletion, op, err);
 }
 
 static enum atl_code settle_deletion(struct compute_op *op, struct atl_error *err)
 {
-    const enum atl_code code = run_optional(op->kind->snapshot_hooks->settle_volumes, op, err);
-    return code == ATL_OK ? remove_snapshot(op, err) : code;
+    ATL_TRY(run_optional(op->kind->snapshot_hooks->settle_volumes, op, err));
+    return remove_snapshot(op, err);
 }
 
 const struct compute_operation compute_delete_snapshot_operation = {
@@ -104,12 +100,10 @@ const struct compute_operation compute_delete_snapshot_operation = {
 static enum atl_code check_snapshot(struct compute_op *op, struct atl_error *err)
 {
     const struct compute_snapshots snapshots = op->kind->snapshots(op);
-    enum atl_code code = op->kind->snapshot_hooks->check(op, err);
-    if (code == ATL_OK)
-        code = check_volumes(op, NULL, err);
-    if (code == ATL_OK)
-        (void)compute_snapshots_add(&snapshots, op->snapname, op->description, atl_clock_wall_seconds());
-    return code;
+    ATL_TRY(op->kind->snapshot_hooks->check(op, err));
+    ATL_TRY(check_volumes(op, NULL, err));
+    (void)compute_snapshots_add(&snapshots, op->snapname, op->description, atl_clock_wall_seconds());
+    return ATL_OK;
 }
 
 static enum atl_code snapshot_volumes(struct compute_op *op, enum compute_volume_step step,
@@ -117,9 +111,7 @@ static enum atl_code snapshot_volumes(struct compute_op *op, enum compute_volume
 {
     for (const struct compute_op_volume *volume = op->kind->volumes(op, NULL); volume->name != NULL;
          volume++) {
-        const enum atl_code code = op->kind->snapshot_hooks->change_volume(op, step, volume, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(op->kind->snapshot_hooks->change_volume(op, step, volume, err));
         if (step == COMPUTE_VOLUME_DRAFT)
             continue;
         atl_task_log(op->guest->task, "%s: took the snapshot of '%s'", volume->name, volume->volid);
@@ -165,12 +157,11 @@ static enum atl_code settle_snapshot(struct compute_op *op, struct atl_error *er
     const struct compute_snapshots snapshots = op->kind->snapshots(op);
     if (compute_snapshots_require(&snapshots, op->snapname, true, NULL) != NULL)
         return ATL_OK;
-    enum atl_code code = run_optional(hooks->settle_volumes, op, err);
-    if (code == ATL_OK)
-        code = hooks->thaw(op, err);
-    if (code == ATL_OK && op->has_failed) /* the job of a call without an answer may still run */
-        code = compute_guest_stop_volume_jobs(op->guest, err);
-    return code == ATL_OK ? remove_snapshot(op, err) : code;
+    ATL_TRY(run_optional(hooks->settle_volumes, op, err));
+    ATL_TRY(hooks->thaw(op, err));
+    if (op->has_failed) /* the job of a call without an answer may still run */
+        ATL_TRY(compute_guest_stop_volume_jobs(op->guest, err));
+    return remove_snapshot(op, err);
 }
 
 const struct compute_operation compute_snapshot_operation = {.name = "snapshot",

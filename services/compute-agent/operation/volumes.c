@@ -34,13 +34,9 @@ static enum atl_code convert_volume(struct compute_op *op, const struct compute_
 
 static enum atl_code convert_volumes(struct compute_op *op, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (const struct compute_op_volume *volume = op->kind->volumes(op, NULL);
-         code == ATL_OK && volume->name != NULL; volume++)
+    for (const struct compute_op_volume *volume = op->kind->volumes(op, NULL); volume->name != NULL; volume++)
         if (compute_op_owns(op, volume) && (op->disk == NULL || strcmp(op->disk, volume->name) == 0))
-            code = convert_volume(op, volume, err);
-    if (code != ATL_OK)
-        return code;
+            ATL_TRY(convert_volume(op, volume, err));
     op->kind->volume_hooks->set_template(op);
     return op->kind->write(op, err);
 }

@@ -28,19 +28,15 @@ static enum atl_code list_volumes(const struct compute_guest_task *guest, const 
     struct compute_file file;
     struct compute_ct_doc doc;
     size_t count = 0;
-    enum atl_code code = compute_guest_read_file(&reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_read_file(&reader, err));
     if (guest->kind == &compute_ct_kind) {
-        code = compute_ct_doc_read(reader.file.bytes, reader.file.size, guest->arena, &doc, err);
-        if (code == ATL_OK)
-            *ret_volumes = (const char *const *)compute_ct_doc_volumes(&doc, &count);
-        return code;
+        ATL_TRY(compute_ct_doc_read(reader.file.bytes, reader.file.size, guest->arena, &doc, err));
+        *ret_volumes = (const char *const *)compute_ct_doc_volumes(&doc, &count);
+        return ATL_OK;
     }
-    code = compute_file_read(reader.file.bytes, reader.file.size, guest->arena, &file, err);
-    if (code == ATL_OK)
-        *ret_volumes = compute_file_volumes(&file, guest->vmid);
-    return code;
+    ATL_TRY(compute_file_read(reader.file.bytes, reader.file.size, guest->arena, &file, err));
+    *ret_volumes = compute_file_volumes(&file, guest->vmid);
+    return ATL_OK;
 }
 
 static bool is_used(const char *const *volumes, const char *volid)
@@ -68,8 +64,8 @@ static enum atl_code promote_disks(struct compute_guest_task *guest,
                                    const Atoll__Replication__V1__Replica *replica, struct atl_error *err)
 {
     const char *const *volumes = NULL;
-    enum atl_code code = list_volumes(guest, &volumes, err);
-    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
+    ATL_TRY(list_volumes(guest, &volumes, err));
+    for (size_t i = 0; i < replica->n_disk; i++) {
         Atoll__Replication__V1__ReplicaDisk disk = *replica->disk[i];
         const char *volid = disk.volid;
         struct compute_replica_settling how = {.role = "promote"};
@@ -88,9 +84,9 @@ static enum atl_code promote_disks(struct compute_guest_task *guest,
                           volid);
         if (replica->complete) /* otherwise a guest that migrated live may already have written */
             how.bitmap = atl_arena_format(guest->arena, COMPUTE_REPLICA_BITMAP "%s", disk.generation);
-        code = compute_replica_settle(guest, &disk, &how, err);
+        ATL_TRY(compute_replica_settle(guest, &disk, &how, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Removes the replicas of deleted volumes whose ids now belong to other volumes. */
@@ -99,16 +95,16 @@ static enum atl_code drop_namesakes(struct compute_guest_task *guest,
 {
     Atoll__Replication__V1__Replica kept = pb_replication_replica();
     const char *const *volumes = NULL;
-    enum atl_code code = list_volumes(guest, &volumes, err);
-    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
+    ATL_TRY(list_volumes(guest, &volumes, err));
+    for (size_t i = 0; i < replica->n_disk; i++) {
         Atoll__Replication__V1__ReplicaDisk *disk = replica->disk[i];
         if (disk->deleted_generation == NULL || !is_used(volumes, disk->volid))
             pb_replication_replica_add_disk(&kept, guest->arena, NULL, disk);
         else
             atl_task_log(guest->task, "'%s' is newer than the replica, so this node lacks it", disk->volid);
     }
-    if (code != ATL_OK || kept.n_disk == replica->n_disk)
-        return code;
+    if (kept.n_disk == replica->n_disk)
+        return ATL_OK;
     for (const char *const *volid = volumes; *volid != NULL; volid++) {
         Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
         pb_replication_replica_disk_copy_volid(disk, guest->arena, *volid);
@@ -205,19 +201,18 @@ static enum atl_code delete_unlisted(struct compute_guest_task *guest,
                                      const Atoll__Replication__V1__Replica *replica,
                                      const struct compute_snapshots *snapshots, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++) {
+    for (size_t i = 0; i < replica->n_disk; i++) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (compute_replica_describe(guest, replica->disk[i]->volid, &info, NULL) != ATL_OK)
             continue;
-        for (size_t k = 0; code == ATL_OK && k < replica->n_snapshot; k++) {
+        for (size_t k = 0; k < replica->n_snapshot; k++) {
             const char *name = replica->snapshot[k];
             if (has_snapshot(info, name) && compute_snapshots_find(snapshots, name) == NULL)
-                code = compute_guest_snapshot_volume(guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, info->volid, name,
-                                                     err);
+                ATL_TRY(compute_guest_snapshot_volume(guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, info->volid,
+                                                      name, err));
         }
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
@@ -228,20 +223,18 @@ static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
     struct compute_file file;
     struct compute_ct_doc doc;
     const bool is_ct = guest->kind == &compute_ct_kind;
-    enum atl_code code = compute_guest_read_file(&writer, err);
-    if (code == ATL_OK)
-        code = is_ct ? compute_ct_doc_read(writer.file.bytes, writer.file.size, guest->arena, &doc, err)
-                     : compute_file_read(writer.file.bytes, writer.file.size, guest->arena, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_read_file(&writer, err));
+    if (is_ct)
+        ATL_TRY(compute_ct_doc_read(writer.file.bytes, writer.file.size, guest->arena, &doc, err));
+    else
+        ATL_TRY(compute_file_read(writer.file.bytes, writer.file.size, guest->arena, &file, err));
     const struct compute_snapshots snapshots =
         is_ct ? compute_ct_snapshots(&doc) : compute_file_snapshots(&file);
     bool has_changed = false;
-    code = drop_snapshots(&writer, replica, &snapshots, &has_changed, err);
-    if (code == ATL_OK)
-        code = delete_unlisted(&writer, replica, &snapshots, err);
-    if (code != ATL_OK || !has_changed)
-        return code;
+    ATL_TRY(drop_snapshots(&writer, replica, &snapshots, &has_changed, err));
+    ATL_TRY(delete_unlisted(&writer, replica, &snapshots, err));
+    if (!has_changed)
+        return ATL_OK;
     if (is_ct)
         compute_ct_doc_write(&doc, &text);
     else
@@ -282,9 +275,10 @@ static enum atl_code check_usable(struct compute_guest_task *guest, struct compu
         atl_task_warn(guest->task, "this node has no replica of the guest; its volumes here are outdated");
         return ATL_OK;
     }
-    enum atl_code code = vm != NULL ? vm->driver->state(vm->hypervisor, guest->vmid, &state, err) : ATL_OK;
-    if (code != ATL_OK || state != COMPUTE_STOPPED)
-        return code;
+    if (vm != NULL)
+        ATL_TRY(vm->driver->state(vm->hypervisor, guest->vmid, &state, err));
+    if (state != COMPUTE_STOPPED)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "the replica of guest %" PRIu32 " on this node is incomplete",
                     guest->vmid);
 }
@@ -293,10 +287,11 @@ static enum atl_code adopt_locked(struct compute_guest_task *guest, struct compu
                                   struct atl_error *err)
 {
     struct compute_replica_record record = {0};
-    enum atl_code code = compute_replica_read_record(guest, &record, err);
-    if (code != ATL_OK || strcmp(record.data->owner, guest->node) == 0)
-        return code;
+    ATL_TRY(compute_replica_read_record(guest, &record, err));
+    if (strcmp(record.data->owner, guest->node) == 0)
+        return ATL_OK;
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, guest->node);
+    enum atl_code code = ATL_OK;
     if (replica != NULL && !migrated)
         code = check_usable(guest, vm, replica, err);
     const bool fails_over = replica != NULL && !migrated && !replica->is_final && has_generations(replica);
@@ -328,16 +323,14 @@ static enum atl_code adopt_replica(struct compute_guest_task *guest, struct comp
 {
     struct compute_replica_record record = {0};
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = compute_replica_read_record(guest, &record, err);
-    if (code == ATL_OK && strcmp(record.data->owner, guest->node) != 0) {
-        code = compute_replica_lock(guest, COMPUTE_REPLICA_ADOPT_LOCK, lock_within, &lock, err);
-        if (code == ATL_OK)
-            code = adopt_locked(guest, vm, migrated, err);
-        if (code == ATL_OK)
-            code = compute_replica_read_record(guest, &record, err);
+    ATL_TRY(compute_replica_read_record(guest, &record, err));
+    if (strcmp(record.data->owner, guest->node) != 0) {
+        ATL_TRY(compute_replica_lock(guest, COMPUTE_REPLICA_ADOPT_LOCK, lock_within, &lock, err));
+        ATL_TRY(adopt_locked(guest, vm, migrated, err));
+        ATL_TRY(compute_replica_read_record(guest, &record, err));
     }
-    if (code != ATL_OK || record.data->failover == NULL)
-        return code;
+    if (record.data->failover == NULL)
+        return ATL_OK;
     atl_task_log(guest->task, "after its last failover the guest %s",
                  atl_replica_describe_failover(record.data, guest->arena));
     *ret_failed_over = true;
@@ -347,19 +340,19 @@ static enum atl_code adopt_replica(struct compute_guest_task *guest, struct comp
 enum atl_code compute_replica_adopt(struct compute_vm_task *worker, bool migrated, struct atl_error *err)
 {
     bool failed_over = false;
-    enum atl_code code = adopt_replica(&worker->guest, worker, migrated, &failed_over, err);
-    if (code != ATL_OK || !failed_over || worker->guest.file.bytes == NULL)
-        return code;
+    ATL_TRY(adopt_replica(&worker->guest, worker, migrated, &failed_over, err));
+    if (!failed_over || worker->guest.file.bytes == NULL)
+        return ATL_OK;
     struct compute_guest_task reader = worker->guest;
-    code = compute_guest_read_file(&reader, err);
-    if (code != ATL_OK || atl_revision_equal(reader.file.revision, worker->guest.file.revision))
-        return code;
+    ATL_TRY(compute_guest_read_file(&reader, err));
+    if (atl_revision_equal(reader.file.revision, worker->guest.file.revision))
+        return ATL_OK;
     return compute_vm_read_config(worker, err);
 }
 
 enum atl_code compute_replica_adopt_ct(struct compute_ct_task *worker, struct atl_error *err)
 {
     bool failed_over = false;
-    enum atl_code code = adopt_replica(&worker->guest, NULL, false, &failed_over, err);
-    return code == ATL_OK && failed_over ? compute_ct_read_config(worker, err) : code;
+    ATL_TRY(adopt_replica(&worker->guest, NULL, false, &failed_over, err));
+    return failed_over ? compute_ct_read_config(worker, err) : ATL_OK;
 }

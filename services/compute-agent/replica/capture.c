@@ -68,11 +68,11 @@ static enum atl_code pause_guest(struct capture *capture, struct atl_error *err)
 {
     struct compute_vm_task *worker = capture->worker;
     enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state != COMPUTE_RUNNING)
-        return code;
-    code = set_phase(capture, COMPUTE_REPLICA_PAUSED, err);
-    return code == ATL_OK ? worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err) : code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state != COMPUTE_RUNNING)
+        return ATL_OK;
+    ATL_TRY(set_phase(capture, COMPUTE_REPLICA_PAUSED, err));
+    return worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
 }
 
 static enum atl_code resume_guest(struct capture *capture, struct atl_error *err)
@@ -81,10 +81,10 @@ static enum atl_code resume_guest(struct capture *capture, struct atl_error *err
     enum compute_state state = COMPUTE_STOPPED;
     if (capture->phase != COMPUTE_REPLICA_PAUSED)
         return ATL_OK;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code == ATL_OK && state == COMPUTE_PAUSED)
-        code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
-    return code == ATL_OK ? set_phase(capture, COMPUTE_REPLICA_COPYING, err) : code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state == COMPUTE_PAUSED)
+        ATL_TRY(worker->driver->resume(worker->hypervisor, worker->spec->vmid, err));
+    return set_phase(capture, COMPUTE_REPLICA_COPYING, err);
 }
 
 /* --- the jobs --- */
@@ -127,11 +127,8 @@ static enum atl_code fail_job(const struct jobs *jobs, struct atl_error *err)
 static enum atl_code wait_for_jobs(struct capture *capture, size_t expected, struct atl_error *err)
 {
     for (struct jobs jobs = {0};; atl_task_pause(capture->worker->task, poll_period)) {
-        enum atl_code code = compute_replica_check_copy(capture->sync, err);
-        if (code == ATL_OK)
-            code = visit_jobs(capture, NULL, &jobs, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_replica_check_copy(capture->sync, err));
+        ATL_TRY(visit_jobs(capture, NULL, &jobs, err));
         if (jobs.count != expected)
             return atl_fail(err, ATL_E_ABSENT, NULL, "the guest has restarted");
         if (jobs.error[0] != '\0')
@@ -171,8 +168,8 @@ static enum atl_code end_jobs(struct capture *capture, bool completed, struct at
     enum atl_code resumed = resume_guest(capture, code == ATL_OK ? err : NULL);
     if (code != ATL_OK || resumed != ATL_OK)
         return code != ATL_OK ? code : resumed;
-    code = set_phase(capture, COMPUTE_REPLICA_IDLE, err);
-    return code == ATL_OK && completed && jobs.error[0] != '\0' ? fail_job(&jobs, err) : code;
+    ATL_TRY(set_phase(capture, COMPUTE_REPLICA_IDLE, err));
+    return completed && jobs.error[0] != '\0' ? fail_job(&jobs, err) : ATL_OK;
 }
 
 /* --- opening --- */
@@ -194,12 +191,8 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
     const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
     for (size_t i = 0; i < count; i++)
         capture->has_iothread = capture->has_iothread || drives[i].drive->iothread;
-    enum atl_code code =
-        compute_replica_lock(&worker->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
-    if (code == ATL_OK)
-        code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_lock(&worker->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err));
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     capture->has_iothread =
         capture->has_iothread && (capture->sync == NULL || !has_only_streams(capture->sync));
     capture->running = state != COMPUTE_STOPPED && worker->driver->qmp != NULL;
@@ -212,10 +205,8 @@ static enum atl_code lock_capture(struct capture *capture, struct atl_error *err
 static enum atl_code open_image(struct capture *capture, const char *node, const char *format,
                                 const char *path, bool has_base, struct atl_error *err)
 {
-    const enum atl_code code = compute_qmp_grant(
-        capture->worker, has_base ? atl_confine_option(format, true) : ATL_CONFINE_WRITE, path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_grant(capture->worker,
+                              has_base ? atl_confine_option(format, true) : ATL_CONFINE_WRITE, path, err));
     /* A staged image need not survive a crash. */
     bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
     struct stat about;
@@ -238,12 +229,8 @@ static enum atl_code connect_image(struct capture *capture, const char *node, si
     struct compute_vm_task *worker = capture->worker;
     const struct compute_replica_disk *disk = &capture->sync->disks[index];
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code =
-        compute_replica_start_server(worker, disk->image, &capture->servers[index], &fd, err);
-    if (code == ATL_OK)
-        code = compute_qmp_pass_fd(worker, "getfd", COMPUTE_JSON({"fdname", .text = node}), fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_start_server(worker, disk->image, &capture->servers[index], &fd, err));
+    ATL_TRY(compute_qmp_pass_fd(worker, "getfd", COMPUTE_JSON({"fdname", .text = node}), fd, err));
     struct json_object *server = COMPUTE_JSON({"type", .text = "fd"}, {"str", .text = node});
     struct json_object *image =
         COMPUTE_JSON({"driver", .text = "raw"}, {"node-name", .text = node},
@@ -397,19 +384,17 @@ static enum atl_code compare_disk(struct capture *capture, struct compute_replic
     ATL_CLOSE_AT_EXIT int fd = -1;
     compute_guest_release_lock(&capture->worker->guest); /* this may take long; the capture lock suffices */
     compute_replica_comparison_init(&comparison, capture->sync, disk);
-    enum atl_code code = compute_replica_stage(capture->sync, disk, err);
-    if (code != ATL_OK || disk->method != COMPUTE_REPLICA_COMPARE)
-        return code;
+    ATL_TRY(compute_replica_stage(capture->sync, disk, err));
+    if (disk->method != COMPUTE_REPLICA_COMPARE)
+        return ATL_OK;
     if (has_job(disk))
-        code = compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
-                               COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = COMPARING}), err);
-    if (code == ATL_OK)
-        code = compute_replica_open_volume(disk, true, &fd, err);
-    if (code == ATL_OK)
-        code = compute_replica_comparison_begin(&comparison, err);
-    if (code == ATL_OK)
-        code = compute_replica_comparison_pass(&comparison, fd, err);
-    return code == ATL_OK ? compute_replica_comparison_finish(&comparison, err) : code;
+        ATL_TRY(compute_qmp_run(capture->worker, "block-dirty-bitmap-add",
+                                COMPUTE_JSON({"node", .text = disk->node}, {"name", .text = COMPARING}),
+                                err));
+    ATL_TRY(compute_replica_open_volume(disk, true, &fd, err));
+    ATL_TRY(compute_replica_comparison_begin(&comparison, err));
+    ATL_TRY(compute_replica_comparison_pass(&comparison, fd, err));
+    return compute_replica_comparison_finish(&comparison, err);
 }
 
 /* The bitmap begins before the snapshot, so it has all later writes. */
@@ -433,11 +418,12 @@ static enum atl_code stage_disk(struct capture *capture, size_t index, struct at
     compute_replica_choose_method(capture->sync, disk);
     if (disk->method == COMPUTE_REPLICA_UNCHANGED)
         return ATL_OK;
-    enum atl_code code = disk->method == COMPUTE_REPLICA_COMPARE
-                             ? compare_disk(capture, disk, err)
-                             : compute_replica_stage(capture->sync, disk, err);
-    if (code != ATL_OK || !has_job(disk))
-        return code;
+    if (disk->method == COMPUTE_REPLICA_COMPARE)
+        ATL_TRY(compare_disk(capture, disk, err));
+    else
+        ATL_TRY(compute_replica_stage(capture->sync, disk, err));
+    if (!has_job(disk))
+        return ATL_OK;
     const char *node = atl_arena_format(&worker->arena, IMAGE_PREFIX "%zu", index);
     if (capture->running && disk->is_device)
         return connect_image(capture, node, index, err);
@@ -489,8 +475,7 @@ static enum atl_code start_jobs(struct capture *capture, size_t *ret_count, stru
 static enum atl_code copy_files(struct capture *capture, enum compute_replica_writer writer,
                                 struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < capture->sync->disk_count; i++) {
+    for (size_t i = 0; i < capture->sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &capture->sync->disks[i];
         if (disk->writer != writer || disk->image == NULL || disk->method == COMPUTE_REPLICA_COMPARE)
             continue;
@@ -513,9 +498,9 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
                                     disk->path,
                                     disk->image,
                                     NULL};
-        code = atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
+        ATL_TRY(atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Call it after the last write to the staged images, which their bitmaps would record. */
@@ -570,11 +555,9 @@ static enum atl_code copy_disks(struct capture *capture, struct atl_error *err)
 enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct atl_error *err)
 {
     CAPTURE_AT_EXIT struct capture capture = {.worker = sync->vm, .sync = sync, .lock = -1};
-    enum atl_code code = open_disks(&capture, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_disks(&capture, err));
     capture.servers = atl_arena_array(&sync->vm->arena, struct compute_replica_server, sync->disk_count);
-    code = copy_disks(&capture, err);
+    enum atl_code code = copy_disks(&capture, err);
     enum atl_code ended = end_jobs(&capture, code == ATL_OK, code == ATL_OK ? err : NULL);
     if (code == ATL_OK)
         code = ended;

@@ -27,9 +27,7 @@ static enum atl_code read_digests(struct compute_replica_comparison *comparison,
         const size_t left = comparison->block_count - first;
         request.first = (uint32_t)first;
         request.count = (uint32_t)(left < step ? left : step);
-        enum atl_code code = atl_task_call_at(sync->guest->task, &call, &arena, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_call_at(sync->guest->task, &call, &arena, &output, err));
         const ProtobufCBinaryData digests = ((const Atoll__Storage__V1__ReadDigestsReply *)output)->digests;
         if (digests.len != request.count * sizeof *comparison->digests)
             return atl_fail(err, ATL_E_INTERNAL, NULL, "the answer has the wrong size");
@@ -107,9 +105,8 @@ enum atl_code compute_replica_comparison_pass(struct compute_replica_comparison 
     atl_block_reader_init(&reader, fd, comparison->block_bytes);
     for (size_t i = 0; i < comparison->block_count; i++) {
         struct atl_block_digest digest;
-        const enum atl_code code = i % 64 == 0 ? compute_replica_check_copy(comparison->sync, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (i % 64 == 0)
+            ATL_TRY(compute_replica_check_copy(comparison->sync, err));
         if (!atl_block_read(&reader, i, &digest))
             return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", comparison->disk->volid,
                             strerror(errno));

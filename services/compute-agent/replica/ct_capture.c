@@ -67,11 +67,9 @@ static void unlock_container(struct compute_replica_sync *sync)
 
 enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_task_lock(ct, err);
-    if (code == ATL_OK)
-        code = compute_ct_read_config(ct, err);
-    return code == ATL_OK ? compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&ct->doc), err)
-                          : code;
+    ATL_TRY(compute_ct_task_lock(ct, err));
+    ATL_TRY(compute_ct_read_config(ct, err));
+    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&ct->doc), err);
 }
 
 static char *read_stamp(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)
@@ -103,15 +101,11 @@ static enum atl_code draft_volume(struct compute_replica_sync *sync, struct volu
     const bool is_needless = disk->is_device && disk->stamp == NULL &&
                              (disk->has_snapshots || !compute_ct_task_is_running(sync->ct, sync->ct->vmid));
     /* A mounted file system bypasses the page cache of its device. */
-    enum atl_code code =
-        disk->has_snapshots ? ATL_OK : compute_replica_open_volume(disk, disk->is_device, &volume->fd, err);
-    if (code == ATL_OK)
-        code = compute_replica_stage(sync, volume->disk, err);
-    if (code == ATL_OK)
-        code = compute_replica_comparison_begin(&volume->comparison, err);
-    return code == ATL_OK && !is_needless
-               ? compute_replica_comparison_pass(&volume->comparison, volume->fd, err)
-               : code;
+    if (!disk->has_snapshots)
+        ATL_TRY(compute_replica_open_volume(disk, disk->is_device, &volume->fd, err));
+    ATL_TRY(compute_replica_stage(sync, volume->disk, err));
+    ATL_TRY(compute_replica_comparison_begin(&volume->comparison, err));
+    return !is_needless ? compute_replica_comparison_pass(&volume->comparison, volume->fd, err) : ATL_OK;
 }
 
 static enum atl_code draft_volumes(struct capture *capture, struct atl_error *err)
@@ -179,10 +173,7 @@ static enum atl_code open_snapshot(struct compute_replica_sync *sync, struct vol
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     struct compute_replica_disk snapshot = *volume->disk;
     compute_crash_at_step(sync->guest->task, "replica-snapshot-taken");
-    const enum atl_code code =
-        compute_guest_prepare_volume(sync->guest, snapshot.volid, SNAPSHOT, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_prepare_volume(sync->guest, snapshot.volid, SNAPSHOT, &info, err));
     snapshot.path = info->path;
     return compute_replica_open_volume(&snapshot, true, &volume->clone_fd, err);
 }
@@ -192,23 +183,23 @@ static enum atl_code fix_volumes(struct capture *capture, struct atl_error *err)
 {
     struct compute_replica_sync *sync = capture->sync;
     sync->time = atl_clock_wall_seconds();
-    enum atl_code code = compute_replica_snapshot_disks(sync, err);
-    for (size_t i = 0; code == ATL_OK && i < capture->count; i++) {
+    ATL_TRY(compute_replica_snapshot_disks(sync, err));
+    for (size_t i = 0; i < capture->count; i++) {
         struct volume *volume = &capture->volumes[i];
         char *stamp = read_stamp(sync, volume->disk);
         if (stamp != NULL && volume->disk->stamp != NULL && strcmp(stamp, volume->disk->stamp) == 0)
             continue;
         volume->disk->stamp = stamp;
         if (volume->disk->method == COMPUTE_REPLICA_UNCHANGED)
-            code = postpone(sync, err);
+            ATL_TRY(postpone(sync, err));
         else if (volume->disk->has_snapshots)
-            code = take_snapshot(sync, volume, err);
+            ATL_TRY(take_snapshot(sync, volume, err));
         else if (!volume->disk->is_device && clone_volume(sync, volume))
             atl_task_log(sync->guest->task, "%s: the second pass reads a reflink", volume->disk->name);
         else
-            code = compute_replica_comparison_pass(&volume->comparison, volume->fd, err);
+            ATL_TRY(compute_replica_comparison_pass(&volume->comparison, volume->fd, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The file system of a folder cannot be frozen, so only its writers can. */
@@ -220,11 +211,11 @@ static bool needs_freeze(struct compute_replica_sync *sync)
 static enum atl_code release_writes(struct compute_replica_sync *sync, int lock, struct atl_error *err)
 {
     struct compute_ct_task *ct = sync->ct;
-    enum atl_code code = compute_ct_quiesce_images(ct, is_replicated, sync, COMPUTE_CT_RELEASE, err);
-    if (code == ATL_OK && compute_replica_read_phase(lock) == COMPUTE_REPLICA_FROZEN &&
+    ATL_TRY(compute_ct_quiesce_images(ct, is_replicated, sync, COMPUTE_CT_RELEASE, err));
+    if (compute_replica_read_phase(lock) == COMPUTE_REPLICA_FROZEN &&
         compute_ct_task_is_running(ct, ct->vmid))
-        code = ct->driver->freeze(&ct->host, ct->vmid, false, err);
-    return code == ATL_OK ? compute_replica_write_phase(lock, COMPUTE_REPLICA_IDLE, err) : code;
+        ATL_TRY(ct->driver->freeze(&ct->host, ct->vmid, false, err));
+    return compute_replica_write_phase(lock, COMPUTE_REPLICA_IDLE, err);
 }
 
 static enum atl_code fix_frozen(struct capture *capture, struct atl_error *err)
@@ -233,12 +224,9 @@ static enum atl_code fix_frozen(struct capture *capture, struct atl_error *err)
     const atl_ns began = atl_clock_monotonic();
     const enum compute_replica_phase phase =
         needs_freeze(sync) ? COMPUTE_REPLICA_FROZEN : COMPUTE_REPLICA_PAUSED;
-    enum atl_code code =
-        compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err);
-    if (code == ATL_OK)
-        code = compute_replica_write_phase(capture->lock, phase, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &capture->lock, err));
+    ATL_TRY(compute_replica_write_phase(capture->lock, phase, err));
+    enum atl_code code = ATL_OK;
     if (phase == COMPUTE_REPLICA_FROZEN)
         code = compute_ct_freeze_wait(sync->ct, err);
     if (code == ATL_OK)
@@ -282,10 +270,10 @@ enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync, stru
 enum atl_code compute_replica_clean_ct_capture(struct compute_replica_sync *sync, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &lock, err);
-    if (code == ATL_OK && compute_replica_read_phase(lock) != COMPUTE_REPLICA_IDLE)
-        code = release_writes(sync, lock, err);
-    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+    ATL_TRY(compute_replica_lock(sync->guest, COMPUTE_REPLICA_CAPTURE_LOCK, 0, &lock, err));
+    if (compute_replica_read_phase(lock) != COMPUTE_REPLICA_IDLE)
+        ATL_TRY(release_writes(sync, lock, err));
+    for (size_t i = 0; i < sync->disk_count; i++)
         drop_snapshot(sync->guest, sync->disks[i].volid);
-    return code;
+    return ATL_OK;
 }

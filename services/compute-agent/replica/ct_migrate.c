@@ -22,9 +22,7 @@ enum atl_code compute_replica_plan_ct_move(struct compute_ct_move_op *move_op, s
     const struct compute_replica_disk *disks =
         compute_replica_ct_disks(ct->doc.now->config, &ct->arena, &count);
     move_op->replicated = atl_arena_array(&ct->arena, const char *, count + 1);
-    enum atl_code code = compute_replica_read_record(&ct->guest, &record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_read_record(&ct->guest, &record, err));
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, move_op->target);
     for (size_t i = 0; i < count; i++) {
         const Atoll__Replication__V1__ReplicaDisk *known = atl_replica_find_disk(replica, disks[i].volid);
@@ -50,10 +48,9 @@ enum atl_code compute_replica_update_for_ct_move(struct compute_ct_move_op *move
                                         .selected = move_op->replicated};
     if (move_op->replicated[0] == NULL)
         return compute_replica_discard(sync.guest, sync.target, err);
-    enum atl_code code = compute_replica_sync(&sync, err);
-    if (code == ATL_OK)
-        move_op->replica = atl_replica_find(sync.record.data, sync.target);
-    return code;
+    ATL_TRY(compute_replica_sync(&sync, err));
+    move_op->replica = atl_replica_find(sync.record.data, sync.target);
+    return ATL_OK;
 }
 
 void compute_replica_finish_ct_move(struct compute_ct_move_op *move_op)

@@ -23,9 +23,7 @@ enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
                                            struct compute_replica_disk *disk, struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const enum atl_code code = compute_guest_prepare_volume(sync->guest, disk->scratch, NULL, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_prepare_volume(sync->guest, disk->scratch, NULL, &info, err));
     ATL_CLOSE_AT_EXIT int fd = open(info->path, O_RDWR | O_CLOEXEC);
     if (fd < 0 || !compute_replica_image_write_empty(fd, compute_replica_staged_size(disk)))
         return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", disk->scratch, strerror(errno));
@@ -60,10 +58,8 @@ enum atl_code compute_replica_measure_image(const struct compute_replica_disk *d
                                 NULL};
     if (fdatasync(disk->held_fd) != 0)
         return compute_replica_fail_staging(disk, err);
-    const enum atl_code code = atl_process_run(
-        &(const struct atl_process_options){.argv = argv, .capture = OUTPUT_MAX_BYTES}, &output, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_process_run(&(const struct atl_process_options){.argv = argv, .capture = OUTPUT_MAX_BYTES},
+                            &output, NULL, err));
     COMPUTE_JSON_AT_EXIT struct json_object *report =
         json_tokener_parse(output.length > 0 ? output.data : "");
     *ret_bytes = compute_json_number(report, "image-end-offset");
@@ -108,11 +104,10 @@ enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const
                                 image,
                                 NULL};
     const struct atl_process_options options = {.argv = argv, .pass = &listener, .pass_count = 1};
-    const enum atl_code code = atl_process_start(atl_task_loop(worker->task), &options, on_server_ended,
-                                                 server, &server->process, err);
-    if (code == ATL_OK)
-        *ret_fd = ATL_STEAL_FD(fd);
-    return code;
+    ATL_TRY(atl_process_start(atl_task_loop(worker->task), &options, on_server_ended, server,
+                              &server->process, err));
+    *ret_fd = ATL_STEAL_FD(fd);
+    return ATL_OK;
 }
 
 static bool has_ended(void *user)

@@ -72,13 +72,13 @@ enum atl_code compute_replica_discard(struct compute_guest_task *guest, const ch
                                       struct atl_error *err)
 {
     struct compute_replica_record record = {0};
-    enum atl_code code = compute_replica_read_record(guest, &record, err);
-    if (code != ATL_OK || atl_replica_find(record.data, target) == NULL)
-        return code;
+    ATL_TRY(compute_replica_read_record(guest, &record, err));
+    if (atl_replica_find(record.data, target) == NULL)
+        return ATL_OK;
     atl_task_log(guest->task, "the migration cannot use the replica on node '%s', and deletes it", target);
     atl_replica_remove(record.data, target);
-    code = compute_replica_write_record(guest, &record, err);
-    return code == ATL_OK ? compute_replica_drop(guest, target, NULL, err) : code;
+    ATL_TRY(compute_replica_write_record(guest, &record, err));
+    return compute_replica_drop(guest, target, NULL, err);
 }
 
 static enum atl_code update_replica(struct compute_move_source *source, struct atl_error *err)
@@ -94,14 +94,10 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
                                         .limit_kib_s = compute_move_source_limit(source) / 1024,
                                         .selected = selected,
                                         .tracks_changes = source->input.running};
-    enum atl_code code = compute_replica_sync(&sync, err);
+    ATL_TRY(compute_replica_sync(&sync, err));
     /* The guest is paused for the changes after the last pass, so that pass should be short. */
-    for (int pass = 1;
-         code == ATL_OK && source->was_running && sync.sent_bytes > SMALL_PASS_BYTES && pass < PASSES_MAX;
-         pass++)
-        code = compute_replica_sync(&sync, err);
-    if (code != ATL_OK)
-        return code;
+    for (int pass = 1; source->was_running && sync.sent_bytes > SMALL_PASS_BYTES && pass < PASSES_MAX; pass++)
+        ATL_TRY(compute_replica_sync(&sync, err));
     Atoll__Replication__V1__Replica *replica = atl_replica_find(sync.record.data, sync.target);
     mark_volumes(source, replica);
     source->replica_time = sync.time;
@@ -114,18 +110,14 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
 enum atl_code compute_replica_suspend_runs(struct compute_guest_task *guest, struct atl_error *err)
 {
     int lock = -1; /* held until the worker exits */
-    enum atl_code code = compute_replica_evict(guest, COMPUTE_REPLICA_RUN_LOCK, run_patience, err);
-    return code == ATL_OK
-               ? compute_replica_lock(guest, COMPUTE_REPLICA_RUN_LOCK, 10 * run_patience, &lock, err)
-               : code;
+    ATL_TRY(compute_replica_evict(guest, COMPUTE_REPLICA_RUN_LOCK, run_patience, err));
+    return compute_replica_lock(guest, COMPUTE_REPLICA_RUN_LOCK, 10 * run_patience, &lock, err);
 }
 
 enum atl_code compute_replica_prepare_move(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    enum atl_code code = compute_replica_suspend_runs(&worker->guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_suspend_runs(&worker->guest, err));
     return uses_replica(source) ? update_replica(source, err)
                                 : compute_replica_discard(&worker->guest, worker->spec->move->peer, err);
 }
@@ -160,9 +152,9 @@ static enum atl_code wait_for_adoption(struct compute_guest_task *guest, const c
                                        struct compute_replica_record *record, struct atl_error *err)
 {
     for (struct atl_wait wait = atl_task_wait(guest->task, adopted_within, 20 * poll_period);;) {
-        enum atl_code code = compute_replica_read_record(guest, record, err);
-        if (code != ATL_OK || strcmp(record->data->owner, target) == 0)
-            return code;
+        ATL_TRY(compute_replica_read_record(guest, record, err));
+        if (strcmp(record->data->owner, target) == 0)
+            return ATL_OK;
         if (!record->exists || !atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the target node has not taken over its replica");
     }
@@ -179,17 +171,15 @@ static enum atl_code leave_replica(struct compute_guest_task *guest, const char 
     pb_replication_replica_set_time(replica, moved->has_time ? moved->time : atl_clock_wall_seconds());
     atl_replica_note_snapshots(replica, guest->file.bytes, guest->file.size, guest->arena);
     replica->outdated = replica->has_outdated = moved->outdated;
-    enum atl_code code = wait_for_adoption(guest, target, &record, err);
-    for (size_t i = 0; code == ATL_OK && i < moved->n_disk; i++) {
+    ATL_TRY(wait_for_adoption(guest, target, &record, err));
+    for (size_t i = 0; i < moved->n_disk; i++) {
         Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
         disk->volid = moved->disk[i]->volid;
         disk->generation = moved->disk[i]->generation;
         pb_replication_replica_disk_set_size_bytes(disk, moved->disk[i]->size_bytes);
         pb_replication_replica_add_disk(replica, guest->arena, NULL, disk);
-        code = compute_replica_settle(guest, disk, &how, err);
+        ATL_TRY(compute_replica_settle(guest, disk, &how, err));
     }
-    if (code != ATL_OK)
-        return code;
     atl_replica_put(record.data, replica, guest->arena);
     return compute_replica_write_record(guest, &record, err);
 }

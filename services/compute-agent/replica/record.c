@@ -52,10 +52,8 @@ enum atl_code compute_replica_write_record(struct compute_guest_task *guest,
         atl_txn_delete(&txn, path);
     else
         atl_txn_put(&txn, path, bytes, size);
-    enum atl_code code = atl_task_bus(guest->task, &bus, err);
-    if (code == ATL_OK)
-        code = atl_txn_send_wait(bus, &txn, 0, &record->revision, err);
-    if (code == ATL_OK)
-        record->exists = !is_empty;
-    return code;
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    ATL_TRY(atl_txn_send_wait(bus, &txn, 0, &record->revision, err));
+    record->exists = !is_empty;
+    return ATL_OK;
 }

@@ -173,12 +173,13 @@ static enum atl_code list_disks(const struct replicas *replicas, uint32_t vmid, 
     const bool container = has_container(replicas, vmid);
     const void *module =
         compute_module_state(replicas->compute, container ? &compute_ct_module : &compute_vm_module);
-    enum atl_code code = container ? compute_ct_load_doc(module, vmid, arena, &doc, err)
-                                   : compute_vm_load_config(module, vmid, arena, &file, NULL, err);
-    if (code == ATL_OK)
-        *ret_disks = container ? compute_replica_ct_disks(doc.now->config, arena, ret_count)
-                               : compute_replica_disks(file.main->config, arena, ret_count);
-    return code;
+    if (container)
+        ATL_TRY(compute_ct_load_doc(module, vmid, arena, &doc, err));
+    else
+        ATL_TRY(compute_vm_load_config(module, vmid, arena, &file, NULL, err));
+    *ret_disks = container ? compute_replica_ct_disks(doc.now->config, arena, ret_count)
+                           : compute_replica_disks(file.main->config, arena, ret_count);
+    return ATL_OK;
 }
 
 static void handle_check(struct atl_request *request, const ProtobufCMessage *input, void *user)

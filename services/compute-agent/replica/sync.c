@@ -73,9 +73,7 @@ static enum atl_code prepare_device(struct compute_guest_task *guest, struct com
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    const enum atl_code code = compute_guest_prepare_volume(guest, disk->volid, NULL, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_prepare_volume(guest, disk->volid, NULL, &info, err));
     disk->path = info->path;
     disk->has_snapshots = info->snapshots != NULL && strcmp(info->snapshots, "native") == 0;
     return ATL_OK;
@@ -100,10 +98,7 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
     for (size_t i = 0; i < count; i++) {
         struct compute_replica_disk disk = sync->disks[i];
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
-        enum atl_code code =
-            compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, disk.volid, &info, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, disk.volid, &info, err));
         if (info->shared || !is_selected(sync, disk.volid))
             continue;
         disk.has_streams = info->stream != NULL;
@@ -123,9 +118,8 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         disk.size_bytes = info->size_bytes;
         disk.used_bytes = used_bytes_of(guest, info);
         disk.known = atl_replica_find_disk(replica, disk.volid);
-        code = disk.is_device ? prepare_device(guest, &disk, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (disk.is_device)
+            ATL_TRY(prepare_device(guest, &disk, err));
         sync->disks[sync->disk_count++] = disk;
     }
     return ATL_OK;
@@ -168,12 +162,10 @@ enum atl_code compute_replica_check_readable(struct compute_vm_task *worker, con
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     struct compute_replica_record record = {0};
-    enum atl_code code = compute_vm_volume_info(worker, volid, &info, err);
-    if (code != ATL_OK || info->shared)
-        return code;
-    code = compute_replica_read_record(&worker->guest, &record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_volume_info(worker, volid, &info, err));
+    if (info->shared)
+        return ATL_OK;
+    ATL_TRY(compute_replica_read_record(&worker->guest, &record, err));
     const Atoll__Replication__V1__ReplicaDisk *known =
         atl_replica_find_disk(atl_replica_find(record.data, node), volid);
     if (!compute_volume_is_base(volid) || !compute_replica_is_current(known, stamp_of(&worker->guest, info)))
@@ -282,9 +274,7 @@ static enum atl_code check_same_disks(struct compute_replica_sync *sync, struct 
                                       struct atl_error *err)
 {
     struct compute_guest_task reader = *sync->guest;
-    enum atl_code code = compute_guest_read_file(&reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_read_file(&reader, err));
     for (size_t i = 0; i < sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &sync->disks[i];
         if (!atl_volid_named(reader.file.bytes, reader.file.size, disk->volid) || !is_same_volume(sync, disk))
@@ -300,15 +290,13 @@ static enum atl_code write_replica(struct compute_replica_sync *sync,
 {
     struct compute_guest_task *guest = sync->guest;
     struct atl_file file = {0};
-    enum atl_code code = check_same_disks(sync, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_same_disks(sync, &file, err));
     if (sync->selected == NULL &&
         strcmp(sync->disk_list, atl_replica_disk_list(file.bytes, file.size, guest->vmid, guest->arena)) != 0)
         pb_replication_replica_set_outdated(replica, true);
     atl_replica_put(sync->record.data, replica, guest->arena);
     sync->record.guest_revision = &file.revision;
-    code = compute_replica_write_record(guest, &sync->record, err);
+    enum atl_code code = compute_replica_write_record(guest, &sync->record, err);
     sync->record.guest_revision = NULL;
     return code;
 }
@@ -332,11 +320,10 @@ static enum atl_code commit_replica(struct compute_replica_sync *sync, struct at
 /* A template that has left a node may have left linked clones there. A run must not replace their base. */
 static enum atl_code check_replaceable(struct compute_replica_sync *sync, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < sync->disk_count; i++)
+    for (size_t i = 0; i < sync->disk_count; i++)
         if (sync->disks[i].known != NULL && sync->disks[i].known->generation == NULL)
-            code = compute_replica_check_no_clones(sync->guest, sync->target, sync->disks[i].volid, err);
-    return code;
+            ATL_TRY(compute_replica_check_no_clones(sync->guest, sync->target, sync->disks[i].volid, err));
+    return ATL_OK;
 }
 
 static enum atl_code transfer_disks(struct compute_replica_sync *sync, struct atl_error *err)
@@ -365,26 +352,21 @@ enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl
     atl_random_bytes_or_abort(&random, sizeof random);
     (void)snprintf(sync->generation, sizeof sync->generation, "%016" PRIx64, random);
     sync->sent_bytes = 0;
-    enum atl_code code = compute_replica_read_record(guest, &sync->record, err);
-    if (code == ATL_OK && strcmp(sync->record.data->owner, guest->node) != 0) {
+    ATL_TRY(compute_replica_read_record(guest, &sync->record, err));
+    if (strcmp(sync->record.data->owner, guest->node) != 0) {
         sync->postponed = true;
-        code = atl_fail(err, ATL_E_STATE, NULL, "the guest is still arriving on this node");
+        return atl_fail(err, ATL_E_STATE, NULL, "the guest is still arriving on this node");
     }
-    if (code == ATL_OK)
-        code = verify_replica(sync, err);
-    if (code == ATL_OK) /* do not copy the disks in vain */
-        code = compute_replica_ping(guest, sync->target, err);
-    if (code == ATL_OK)
-        code = compute_replica_lock_disks(sync, err);
-    if (code == ATL_OK && sync->disk_count == 0)
-        code = atl_fail(err, ATL_E_INVALID, NULL, "guest %" PRIu32 " has no local disk to replicate",
+    ATL_TRY(verify_replica(sync, err));
+    /* do not copy the disks in vain */
+    ATL_TRY(compute_replica_ping(guest, sync->target, err));
+    ATL_TRY(compute_replica_lock_disks(sync, err));
+    if (sync->disk_count == 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "guest %" PRIu32 " has no local disk to replicate",
                         guest->vmid);
-    if (code == ATL_OK)
-        code = check_replaceable(sync, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_replaceable(sync, err));
     hold_volumes(sync);
-    code = transfer_disks(sync, err);
+    enum atl_code code = transfer_disks(sync, err);
     if (code == ATL_OK)
         code = commit_replica(sync, err);
     release_volumes(sync);

@@ -63,11 +63,9 @@ static enum atl_code remove_replica(struct compute_replica_sync *sync, bool dele
     if (code != ATL_OK)
         return code;
     atl_replica_remove(sync->record.data, sync->target);
-    code = compute_replica_write_record(guest, &sync->record, err);
-    if (code == ATL_OK && deletes)
-        code = compute_replica_drop(guest, sync->target, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_write_record(guest, &sync->record, err));
+    if (deletes)
+        ATL_TRY(compute_replica_drop(guest, sync->target, NULL, err));
     struct atl_error error = {0};
     code = compute_replica_lock_disks(sync, &error);
     compute_replica_prune_snapshots(sync);
@@ -102,9 +100,7 @@ enum atl_code compute_replica_task_run(struct atl_task *task, const uint8_t *spe
     WORKER_AT_EXIT struct worker worker;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct atl_error error = {0};
-    enum atl_code code = init_worker(&worker, task, spec, size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(init_worker(&worker, task, spec, size, err));
     atl_assert(worker.spec != NULL && worker.spec->run != NULL);
     const Atoll__Replication__V1__Run *run = worker.spec->run;
     struct compute_replica_sync sync = worker.sync;
@@ -112,7 +108,8 @@ enum atl_code compute_replica_task_run(struct atl_task *task, const uint8_t *spe
     sync.limit_kib_s = run->limit_kib_s;
     atl_task_log(task, "%s guest %" PRIu32 " to node '%s'",
                  run->remove ? "ending the replication of" : "replicating", run->vmid, run->target);
-    code = compute_replica_lock(worker.sync.guest, COMPUTE_REPLICA_RUN_LOCK, lock_within, &lock, &error);
+    enum atl_code code =
+        compute_replica_lock(worker.sync.guest, COMPUTE_REPLICA_RUN_LOCK, lock_within, &lock, &error);
     sync.postponed = code == ATL_E_CONFLICT;
     if (code == ATL_OK)
         wait_for_former_owner(&sync);
@@ -130,10 +127,10 @@ enum atl_code compute_replica_task_run(struct atl_task *task, const uint8_t *spe
 static enum atl_code clean_capture(struct compute_replica_sync *sync, struct atl_error *err)
 {
     struct atl_arena *arena = sync->guest->arena;
-    enum atl_code code =
-        sync->vm != NULL ? compute_vm_read_config(sync->vm, err) : compute_ct_read_config(sync->ct, err);
-    if (code != ATL_OK)
-        return code;
+    if (sync->vm != NULL)
+        ATL_TRY(compute_vm_read_config(sync->vm, err));
+    else
+        ATL_TRY(compute_ct_read_config(sync->ct, err));
     if (sync->vm != NULL) {
         sync->disks = compute_replica_disks(sync->vm->file.main->config, arena, &sync->disk_count);
         return compute_replica_clean_capture(sync->vm, err);
@@ -147,22 +144,20 @@ enum atl_code compute_replica_task_clean(struct atl_task *task, const uint8_t *s
 {
     WORKER_AT_EXIT struct worker worker;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = init_worker(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_replica_lock(worker.sync.guest, COMPUTE_REPLICA_RUN_LOCK, clean_within, &lock, err);
-    if (code == ATL_OK)
-        code = clean_capture(&worker.sync, err);
-    for (size_t i = 0; code == ATL_OK && i < worker.sync.disk_count; i++)
+    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(compute_replica_lock(worker.sync.guest, COMPUTE_REPLICA_RUN_LOCK, clean_within, &lock, err));
+    ATL_TRY(clean_capture(&worker.sync, err));
+    for (size_t i = 0; i < worker.sync.disk_count; i++)
         compute_replica_unstage(worker.sync.guest, worker.sync.disks[i].volid);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_replica_task_adopt(struct atl_task *task, const uint8_t *spec, size_t size,
                                          struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
-    enum atl_code code = init_worker(&worker, task, spec, size, err);
-    return code == ATL_OK ? adopt_replica(&worker.sync, err) : code;
+    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    return adopt_replica(&worker.sync, err);
 }
 
 /* --- recovery by command --- */
@@ -174,9 +169,7 @@ static enum atl_code take_guest(struct compute_guest_task *guest, bool node_is_o
     struct compute_replica_record record = {0};
     Atoll__Cluster__V1__MoveGuestRequest request = pb_cluster_move_guest_request();
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = compute_replica_read_record(guest, &record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_replica_read_record(guest, &record, err));
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, guest->node);
     if (replica == NULL || !replica->complete)
         return atl_fail(err, ATL_E_STATE, NULL, "node '%s' has no complete replica of guest %" PRIu32,
@@ -189,11 +182,9 @@ static enum atl_code take_guest(struct compute_guest_task *guest, bool node_is_o
     atl_task_log(guest->task, "the replica is from %s", time_text);
     if (compute_guest_read_file(guest, NULL) == ATL_OK)
         return ATL_OK; /* an earlier attempt has moved the guest */
-    for (size_t i = 0; code == ATL_OK && i < replica->n_disk; i++)
+    for (size_t i = 0; i < replica->n_disk; i++)
         if (replica->disk[i]->generation != NULL)
-            code = compute_replica_settle(guest, replica->disk[i], &how, err);
-    if (code != ATL_OK)
-        return code;
+            ATL_TRY(compute_replica_settle(guest, replica->disk[i], &how, err));
     request.vmid = guest->vmid;
     request.has_node_is_off = request.node_is_off = node_is_off;
     request.target = atl_arena_strdup(guest->arena, guest->node);
@@ -204,18 +195,18 @@ static enum atl_code take_guest(struct compute_guest_task *guest, bool node_is_o
 static enum atl_code start_vm(struct compute_vm_task *vm, struct atl_error *err)
 {
     enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = compute_vm_lock_guest(vm, err);
-    if (code != ATL_OK || vm->file.main->config->template_)
-        return code;
-    code = vm->driver->state(vm->hypervisor, vm->spec->vmid, &state, err);
-    return code == ATL_OK && state == COMPUTE_STOPPED ? compute_vm_start_guest(vm, err) : code;
+    ATL_TRY(compute_vm_lock_guest(vm, err));
+    if (vm->file.main->config->template_)
+        return ATL_OK;
+    ATL_TRY(vm->driver->state(vm->hypervisor, vm->spec->vmid, &state, err));
+    return state == COMPUTE_STOPPED ? compute_vm_start_guest(vm, err) : ATL_OK;
 }
 
 static enum atl_code start_ct(struct compute_ct_task *ct, struct atl_error *err)
 {
-    enum atl_code code = compute_replica_lock_ct(ct, err);
-    if (code != ATL_OK || ct->doc.now->config->template_ || compute_ct_task_is_running(ct, ct->vmid))
-        return code;
+    ATL_TRY(compute_replica_lock_ct(ct, err));
+    if (ct->doc.now->config->template_ || compute_ct_task_is_running(ct, ct->vmid))
+        return ATL_OK;
     return compute_ct_start_guest(ct, err);
 }
 
@@ -223,12 +214,10 @@ enum atl_code compute_replica_task_recover(struct atl_task *task, const uint8_t 
                                            struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
-    enum atl_code code = init_worker(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = take_guest(worker.sync.guest, worker.spec->node_is_off, err);
-    if (code == ATL_OK)
-        code = adopt_replica(&worker.sync, err);
-    if (code != ATL_OK || !worker.spec->start)
-        return code;
+    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(take_guest(worker.sync.guest, worker.spec->node_is_off, err));
+    ATL_TRY(adopt_replica(&worker.sync, err));
+    if (!worker.spec->start)
+        return ATL_OK;
     return worker.sync.vm != NULL ? start_vm(&worker.vm, err) : start_ct(&worker.ct, err);
 }

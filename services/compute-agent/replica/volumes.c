@@ -72,8 +72,8 @@ enum atl_code compute_replica_settle(struct compute_guest_task *guest,
     request.since = disk->since;
     request.bitmap = how->bitmap;
     pb_storage_replica_request_copy_role(&request, guest->arena, how->role);
-    enum atl_code code = call_storage(guest, call, guest->arena, &reply, err);
-    return code == ATL_OK ? wait_for_job(guest, how->node, reply->job, NULL, err) : code;
+    ATL_TRY(call_storage(guest, call, guest->arena, &reply, err));
+    return wait_for_job(guest, how->node, reply->job, NULL, err);
 }
 
 enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
@@ -110,9 +110,9 @@ enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest, 
         return ATL_OK;
     pb_storage_free_request_copy_volid(&request, guest->arena, volid);
     pb_storage_free_request_set_dry_run(&request, true);
-    enum atl_code code = call_storage(guest, call, guest->arena, &reply, err);
-    if (code != ATL_OK || reply->used_by == 0)
-        return code;
+    ATL_TRY(call_storage(guest, call, guest->arena, &reply, err));
+    if (reply->used_by == 0)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL,
                     "node '%s' still needs '%s': guest %" PRIu32
                     " is a linked clone of it; move that guest's disk first",
@@ -148,9 +148,7 @@ enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct co
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_StageReplica,
                                        .input = &request->base};
     pb_storage_replica_request_set_needed_bytes(request, compute_replica_needed_bytes(disk));
-    enum atl_code code = call_storage(sync->guest, call, sync->guest->arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_storage(sync->guest, call, sync->guest->arena, &reply, err));
     if (disk->is_device) {
         disk->scratch = reply->image;
         return compute_replica_create_image(sync, disk, err);
@@ -187,11 +185,8 @@ enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync, 
         if (!disk->has_streams)
             continue;
         disk->method = disk->known != NULL ? COMPUTE_REPLICA_DIFFERENCE : COMPUTE_REPLICA_WHOLE;
-        const enum atl_code code = compute_replica_is_current(disk->known, disk->stamp)
-                                       ? ATL_OK
-                                       : compute_replica_stage(sync, disk, err);
-        if (code != ATL_OK)
-            return code;
+        if (!compute_replica_is_current(disk->known, disk->stamp))
+            ATL_TRY(compute_replica_stage(sync, disk, err));
         compute_replica_choose_method(sync, disk);
     }
     return ATL_OK;
@@ -268,18 +263,16 @@ enum atl_code compute_replica_send(struct compute_replica_sync *sync, const stru
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Send, .input = &request.base};
     struct stat image;
     uint64_t bytes = disk->image != NULL && stat(disk->image, &image) == 0 ? (uint64_t)image.st_size : 0;
-    enum atl_code code = disk->is_device ? compute_replica_measure_image(disk, &bytes, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = start_receiving(sync, disk, bytes, &receiver, err);
-    if (code != ATL_OK)
-        return code;
+    if (disk->is_device)
+        ATL_TRY(compute_replica_measure_image(disk, &bytes, err));
+    ATL_TRY(start_receiving(sync, disk, bytes, &receiver, err));
     request.volid = disk->volid;
     request.offer = receiver->offer;
     request.replica = describe_data(sync, disk);
     if (disk->is_device)
         pb_storage_replica_request_set_needed_bytes(request.replica, bytes);
     pb_storage_send_request_set_bwlimit_kib_s(&request, sync->limit_kib_s);
-    code = call_storage(guest, call, guest->arena, &sender, err);
+    enum atl_code code = call_storage(guest, call, guest->arena, &sender, err);
     if (code == ATL_OK)
         code = wait_for_job(guest, NULL, sender->job, disk->has_streams ? &bytes : NULL, err);
     if (code != ATL_OK) {

@@ -75,11 +75,10 @@ static enum atl_code check_existing_drives(const struct change *change, const ch
 {
     const Atoll__Qemu__V1__Drive *drives[] = {compute_drive_find(change->file->main->config, name),
                                               compute_drive_find(change->file->pending->config, name)};
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(drives); i++)
+    for (size_t i = 0; i < ATL_COUNT(drives); i++)
         if (drives[i] != NULL)
-            code = check_drive_kind(change, compute_drive_is_cdrom(drives[i]));
-    return code;
+            ATL_TRY(check_drive_kind(change, compute_drive_is_cdrom(drives[i])));
+    return ATL_OK;
 }
 
 static enum atl_code check_listed_settings(const struct change *change, const char *list)
@@ -104,9 +103,7 @@ enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
     struct compute_file file;
     const struct atl_file *text = NULL;
     size_t count = 0;
-    enum atl_code code = compute_vm_load_config(qemu, vmid, arena, &file, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_load_config(qemu, vmid, arena, &file, &text, err));
     const struct change change = {qemu, request, atl_arena_format(arena, "/vms/%" PRIu32, vmid), &file, err};
     const Atoll__Qemu__V1__Config *next = compute_config_next(&file, arena);
     const struct compute_settings_change settings = {.table = &atl_msg_qemu_v1_Config,
@@ -115,8 +112,8 @@ enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
                                                      .set = set != NULL ? &set->base : NULL,
                                                      .remove = remove,
                                                      .revert = revert};
-    code = compute_vm_check_config_permission(qemu, request, vmid, next,
-                                              (const void *)compute_settings_after(&settings, arena), err);
+    enum atl_code code = compute_vm_check_config_permission(
+        qemu, request, vmid, next, (const void *)compute_settings_after(&settings, arena), err);
     const struct compute_drive *drives = set != NULL ? compute_drives(set, arena, &count) : NULL;
     for (size_t i = 0; code == ATL_OK && i < count; i++) {
         code = check_drive_kind(&change, compute_drive_is_cdrom(drives[i].drive));

@@ -136,9 +136,7 @@ static enum atl_code exchange_with_daemon(struct compute_qmp_daemon *daemon, con
         return atl_fail(err, ATL_E_IO, NULL, "qemu-storage-daemon has exited");
     for (;;) { /* skips the greeting and the events */
         COMPUTE_JSON_AT_EXIT struct json_object *message = NULL;
-        enum atl_code code = read_message(daemon, end, &message, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_message(daemon, end, &message, err));
         if (compute_json_member(message, "return") != NULL || compute_json_member(message, "error") != NULL) {
             *ret_answer = ATL_STEAL(message);
             return ATL_OK;
@@ -154,10 +152,9 @@ enum atl_code compute_qmp_exchange(const struct compute_driver *driver, void *hy
 {
     ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
     ATL_FREE_AT_EXIT char *answer = NULL;
-    enum atl_code code = driver->qmp(hypervisor, vmid, text, &answer, err);
-    if (code == ATL_OK)
-        *ret_answer = json_tokener_parse(answer);
-    return code;
+    ATL_TRY(driver->qmp(hypervisor, vmid, text, &answer, err));
+    *ret_answer = json_tokener_parse(answer);
+    return ATL_OK;
 }
 
 static enum atl_code check_answer(struct json_object *answer, const char *command, struct atl_error *err)
@@ -174,15 +171,14 @@ enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *comm
                                 struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *answer = NULL;
-    enum atl_code code = worker->daemon != NULL
-                             ? exchange_with_daemon(worker->daemon, command, arguments, &answer, err)
-                             : compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid,
-                                                    command, arguments, &answer, err);
-    if (code == ATL_OK)
-        code = check_answer(answer, command, err);
-    if (code == ATL_OK)
-        *ret_value = json_object_get(compute_json_member(answer, "return"));
-    return code;
+    if (worker->daemon != NULL)
+        ATL_TRY(exchange_with_daemon(worker->daemon, command, arguments, &answer, err));
+    else
+        ATL_TRY(compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid, command,
+                                     arguments, &answer, err));
+    ATL_TRY(check_answer(answer, command, err));
+    *ret_value = json_object_get(compute_json_member(answer, "return"));
+    return ATL_OK;
 }
 
 /* The thread's part. It outlives the caller if QEMU never answers. */

@@ -25,9 +25,7 @@ enum atl_code compute_qmp_read_migration(struct compute_vm_task *worker,
                                          struct compute_qmp_migration *ret_state, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *value = NULL;
-    enum atl_code code = compute_qmp_query(worker, "query-migrate", NULL, &value, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_query(worker, "query-migrate", NULL, &value, err));
     const char *status = compute_json_text(value, "status");
     *ret_state = (struct compute_qmp_migration){.downtime_ms = compute_json_number(value, "downtime")};
     (void)atl_copy(ret_state->status, sizeof ret_state->status, status[0] != '\0' ? status : "none");
@@ -47,10 +45,9 @@ enum atl_code compute_qmp_read_migration(struct compute_vm_task *worker,
 enum atl_code compute_qmp_read_status(struct compute_vm_task *worker, char status[24], struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *value = NULL;
-    enum atl_code code = compute_qmp_query(worker, "query-status", NULL, &value, err);
-    if (code == ATL_OK)
-        (void)atl_copy(status, 24, compute_json_text(value, "status"));
-    return code;
+    ATL_TRY(compute_qmp_query(worker, "query-status", NULL, &value, err));
+    (void)atl_copy(status, 24, compute_json_text(value, "status"));
+    return ATL_OK;
 }
 
 /* --- disks --- */
@@ -70,9 +67,7 @@ enum atl_code compute_qmp_find_node(struct compute_vm_task *worker, const char *
                                     struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *value = NULL;
-    enum atl_code code = compute_qmp_query(worker, "query-block", NULL, &value, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_query(worker, "query-block", NULL, &value, err));
     for (size_t i = 0; i < compute_json_count(value); i++) {
         struct json_object *block = json_object_array_get_idx(value, i);
         struct json_object *inserted = compute_json_member(block, "inserted");
@@ -94,13 +89,12 @@ enum atl_code compute_qmp_list_nodes(struct compute_vm_task *worker, struct json
 enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *worker, struct json_object *nodes,
                                        const char *prefix, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < compute_json_count(nodes); i++) {
+    for (size_t i = 0; i < compute_json_count(nodes); i++) {
         const char *name = compute_json_text(json_object_array_get_idx(nodes, i), "node-name");
         if (strncmp(name, prefix, strlen(prefix)) == 0)
-            code = compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err);
+            ATL_TRY(compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_qmp_start_nbd(struct compute_vm_task *worker, const char *path, struct atl_error *err)
@@ -119,9 +113,7 @@ enum atl_code compute_qmp_read_job(struct compute_vm_task *worker, const char *n
                                    struct compute_qmp_job *ret_job, struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *value = NULL;
-    enum atl_code code = compute_qmp_query(worker, "query-block-jobs", NULL, &value, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_qmp_query(worker, "query-block-jobs", NULL, &value, err));
     for (size_t i = 0; i < compute_json_count(value); i++) {
         struct json_object *job = json_object_array_get_idx(value, i);
         if (strcmp(compute_json_text(job, "device"), name) != 0)
@@ -213,14 +205,14 @@ static enum atl_code resume_source(struct compute_vm_task *worker, struct atl_er
     struct atl_wait wait = atl_wait_begin(30 * ATL_SECOND, poll_period);
     for (;;) {
         enum compute_state state = COMPUTE_STOPPED;
-        enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-        if (code != ATL_OK || state == COMPUTE_RUNNING)
-            return code;
+        ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+        if (state == COMPUTE_RUNNING)
+            return ATL_OK;
         if (state == COMPUTE_STOPPED) {
             atl_task_warn(worker->task, "the guest stopped during the migration");
             return ATL_OK;
         }
-        code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
+        enum atl_code code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
         if (!atl_wait_pause(&wait))
             return code;
     }
@@ -231,10 +223,10 @@ enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struc
     struct atl_wait wait = atl_wait_begin(10 * ATL_SECOND, poll_period);
     struct compute_qmp_migration state = {.status = "active"};
     enum compute_state guest = COMPUTE_STOPPED;
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &guest, err);
-    if (code != ATL_OK || guest == COMPUTE_STOPPED || worker->driver->qmp == NULL)
-        return code;
-    code = compute_qmp_read_migration(worker, &state, err);
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &guest, err));
+    if (guest == COMPUTE_STOPPED || worker->driver->qmp == NULL)
+        return ATL_OK;
+    enum atl_code code = compute_qmp_read_migration(worker, &state, err);
     if (code == ATL_OK && is_in_progress(state.status))
         code = compute_qmp_run(worker, "migrate_cancel", NULL, err);
     bool mirroring = cancel_mirrors(worker);
@@ -251,8 +243,8 @@ enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struc
 
 enum atl_code compute_qmp_cancel_and_resume(struct compute_vm_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_qmp_cancel_migration(worker, err);
-    return code == ATL_OK && worker->driver->qmp != NULL ? resume_source(worker, err) : code;
+    ATL_TRY(compute_qmp_cancel_migration(worker, err));
+    return worker->driver->qmp != NULL ? resume_source(worker, err) : ATL_OK;
 }
 
 void compute_qmp_announce(struct compute_vm_task *worker)
@@ -268,8 +260,7 @@ void compute_qmp_announce(struct compute_vm_task *worker)
 
 enum atl_code compute_qmp_resume_and_announce(struct compute_vm_task *worker, struct atl_error *err)
 {
-    const enum atl_code code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
-    if (code == ATL_OK)
-        compute_qmp_announce(worker);
-    return code;
+    ATL_TRY(worker->driver->resume(worker->hypervisor, worker->spec->vmid, err));
+    compute_qmp_announce(worker);
+    return ATL_OK;
 }

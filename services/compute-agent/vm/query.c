@@ -93,9 +93,7 @@ static enum atl_code check_guest(const struct compute_vm_module *qemu, struct at
                                  uint32_t vmid, bool needs_agent, struct atl_error *err)
 {
     struct compute_file file;
-    enum atl_code code = compute_vm_load_config(qemu, vmid, atl_request_arena(request), &file, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_load_config(qemu, vmid, atl_request_arena(request), &file, NULL, err));
     const Atoll__Qemu__V1__AgentOptions *agent = file.main->config->agent;
     if (needs_agent && (agent == NULL || !agent->has_enabled || !agent->enabled))
         return atl_fail(err, ATL_E_STATE, NULL, "No QEMU guest agent configured");

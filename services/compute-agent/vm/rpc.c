@@ -123,16 +123,12 @@ static enum atl_code build_command_spec(struct compute_vm_module *qemu, struct a
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_file file;
-    enum atl_code code = compute_vm_check_host_permission(qemu, request, command->skiplock, "skiplock", err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, command->vmid, arena, &file, NULL, err);
-    bool wakes = code == ATL_OK && compute_guest_lock_is(file.main->state->lock, "suspended") &&
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, command->skiplock, "skiplock", err));
+    ATL_TRY(compute_vm_load_config(qemu, command->vmid, arena, &file, NULL, err));
+    bool wakes = compute_guest_lock_is(file.main->state->lock, "suspended") &&
                  compute_list_has("qmstart,qmresume", command->type);
-    if (code == ATL_OK && !wakes &&
-        compute_guest_lock_binds(file.main->state->lock, command->skiplock || command->is_hung))
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+    if (!wakes && compute_guest_lock_binds(file.main->state->lock, command->skiplock || command->is_hung))
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     /*
      * An active task may be about to start the guest. The task checks again under the lock, and is the only
      * check while the hypervisor is down.
@@ -212,9 +208,7 @@ static enum atl_code check_state_uri(const struct compute_vm_module *qemu,
     struct compute_file file;
     if (in->stateuri == NULL)
         return ATL_OK;
-    enum atl_code code = compute_vm_load_config(qemu, in->vmid, &arena, &file, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, &arena, &file, NULL, err));
     const Atoll__Qemu__V1__State *state = file.main->state;
     if (compute_guest_lock_is(state->lock, "suspended") && state->vmstate != NULL &&
         strcmp(state->vmstate, in->stateuri) == 0)

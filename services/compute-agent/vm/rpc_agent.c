@@ -13,13 +13,12 @@
 /* A freeze that fails or times out may still take effect later. The agent runs its commands in order. */
 static enum atl_code freeze(struct compute_query *query, struct atl_error *err)
 {
-    enum atl_code code = compute_query_call(query, "fsfreeze-status", NULL, COMPUTE_AGENT_TIMEOUT_S, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_query_call(query, "fsfreeze-status", NULL, COMPUTE_AGENT_TIMEOUT_S, err));
     const char *status = json_object_get_string(query->result);
     if (status != NULL && strcmp(status, "frozen") == 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's file systems are already frozen");
-    code = compute_query_call(query, "fsfreeze-freeze", NULL, COMPUTE_AGENT_LONG_TIMEOUT_S, err);
+    enum atl_code code =
+        compute_query_call(query, "fsfreeze-freeze", NULL, COMPUTE_AGENT_LONG_TIMEOUT_S, err);
     for (int tries = 0; code != ATL_OK && tries < 6; tries++)
         if (compute_query_call(query, "fsfreeze-thaw", NULL, COMPUTE_AGENT_TIMEOUT_S, NULL) !=
             ATL_E_UNAVAILABLE)
@@ -30,10 +29,8 @@ static enum atl_code freeze(struct compute_query *query, struct atl_error *err)
 /* The agent answers a suspend command only if it fails. */
 static enum atl_code suspend(struct compute_query *query, const char *name, struct atl_error *err)
 {
-    enum atl_code code = compute_query_call(query, "ping", NULL, COMPUTE_AGENT_TIMEOUT_S, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_query_call(query, name, NULL, COMPUTE_AGENT_TIMEOUT_S, err);
+    ATL_TRY(compute_query_call(query, "ping", NULL, COMPUTE_AGENT_TIMEOUT_S, err));
+    enum atl_code code = compute_query_call(query, name, NULL, COMPUTE_AGENT_TIMEOUT_S, err);
     if (code != ATL_E_UNAVAILABLE && code != ATL_E_ABSENT)
         return code;
     query->result = json_object_new_object();
@@ -120,10 +117,10 @@ static enum atl_code run_exec(struct compute_query *query, struct atl_error *err
         atl_buf_printf(&arguments, ",\"input-data\":\"%s\"",
                        atl_base64_encode(in->input_data, strlen(in->input_data), &query->arena));
     atl_buf_char(&arguments, '}');
-    enum atl_code code = compute_query_call(query, "exec", arguments.data, COMPUTE_AGENT_TIMEOUT_S, err);
-    if (code == ATL_OK && !get_number(query->result, "pid", &pid))
+    ATL_TRY(compute_query_call(query, "exec", arguments.data, COMPUTE_AGENT_TIMEOUT_S, err));
+    if (!get_number(query->result, "pid", &pid))
         return atl_fail(err, ATL_E_IO, NULL, "the guest agent's answer has no process id");
-    return code;
+    return ATL_OK;
 }
 
 static void reply_exec(struct atl_request *request, const struct compute_query *query)

@@ -22,10 +22,9 @@ static enum atl_code open_file(struct compute_query *query, const char *path, co
 {
     const char *arguments = atl_arena_format(&query->arena, "{\"path\":%s,\"mode\":\"%s\"}",
                                              compute_json_quote(path, &query->arena), mode);
-    enum atl_code code = compute_query_call(query, "file-open", arguments, COMPUTE_AGENT_TIMEOUT_S, err);
-    if (code == ATL_OK)
-        *ret_handle = json_object_get_int64(query->result);
-    return code;
+    ATL_TRY(compute_query_call(query, "file-open", arguments, COMPUTE_AGENT_TIMEOUT_S, err));
+    *ret_handle = json_object_get_int64(query->result);
+    return ATL_OK;
 }
 
 static enum atl_code read_chunks(struct compute_query *query, int64_t handle, size_t limit,
@@ -35,10 +34,8 @@ static enum atl_code read_chunks(struct compute_query *query, int64_t handle, si
     while (data->length < limit && !atomic_load(&query->abandoned)) {
         size_t before = data->length;
         size_t count = limit - before < CHUNK_BYTES ? limit - before : CHUNK_BYTES;
-        enum atl_code code = call_on_file(query, "read", handle,
-                                          atl_arena_format(&query->arena, ",\"count\":%zu", count), err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(call_on_file(query, "read", handle, atl_arena_format(&query->arena, ",\"count\":%zu", count),
+                             err));
         const char *text = json_object_get_string(json_object_object_get(query->result, "buf-b64"));
         if ((text != NULL && !atl_base64_decode(text, data)) || data->length > limit)
             return atl_fail(err, ATL_E_IO, NULL, "the guest agent's answer cannot be read");
@@ -53,9 +50,8 @@ static enum atl_code run_read(struct compute_query *query, struct atl_error *err
 {
     const Atoll__Qemu__V1__AgentFileReadRequest *in = (const void *)query->input;
     int64_t handle = 0;
-    enum atl_code code = open_file(query, in->file, "rb", &handle, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_file(query, in->file, "rb", &handle, err));
+    enum atl_code code = ATL_OK;
     if (in->offset > 0)
         code = call_on_file(
             query, "seek", handle,
@@ -98,9 +94,8 @@ static enum atl_code run_write(struct compute_query *query, struct atl_error *er
         content = atl_base64_encode(content, strlen(content), &query->arena);
     else if (!atl_base64_decode(content, &query->data)) /* before the file is truncated */
         return atl_fail(err, ATL_E_INVALID, "content", "with encode=0 the content must be base64");
-    enum atl_code code = open_file(query, in->file, "wb", &handle, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_file(query, in->file, "wb", &handle, err));
+    enum atl_code code = ATL_OK;
     if (content[0] != '\0')
         code = call_on_file(query, "write", handle,
                             atl_arena_format(&query->arena, ",\"buf-b64\":\"%s\"", content), err);

@@ -205,26 +205,18 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
         return atl_fail(err, ATL_E_INVALID, "lock", "a locked VM cannot be started or managed by HA");
     if (create_op->in->live_restore && check_live_import(create_op, err) != ATL_OK)
         return ATL_E_INVALID;
-    enum atl_code code = compute_vm_check_lock_permission(qemu, create_op->request, create_op->in->lock, err);
-    if (code == ATL_OK)
-        code = compute_check_pool_permission(qemu->compute, create_op->request, create_op->in->pool, err);
-    if (code == ATL_OK)
-        code =
-            compute_ha_check_add_permission(qemu->compute, create_op->request,
-                                            create_op->in->has_ha_managed && create_op->in->ha_managed, err);
-    if (code == ATL_OK)
-        code = compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid, NULL,
-                                                  create_op->config, err);
-    if (code == ATL_OK)
-        code = compute_vm_check_create_permission(qemu, create_op->request, create_op->in, err);
-    if (code == ATL_OK && compute_guest_file(qemu->compute, &compute_vm_kind, create_op->in->vmid) != NULL)
-        code = compute_guest_fail_exists(&compute_vm_kind, qemu->compute->options.node, create_op->in->vmid,
-                                         NULL, err);
-    if (code == ATL_OK)
-        code = compute_vm_check_settings(create_op->qemu, create_op->request, create_op->in->vmid,
-                                         create_op->config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_check_lock_permission(qemu, create_op->request, create_op->in->lock, err));
+    ATL_TRY(compute_check_pool_permission(qemu->compute, create_op->request, create_op->in->pool, err));
+    ATL_TRY(compute_ha_check_add_permission(qemu->compute, create_op->request,
+                                            create_op->in->has_ha_managed && create_op->in->ha_managed, err));
+    ATL_TRY(compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid, NULL,
+                                               create_op->config, err));
+    ATL_TRY(compute_vm_check_create_permission(qemu, create_op->request, create_op->in, err));
+    if (compute_guest_file(qemu->compute, &compute_vm_kind, create_op->in->vmid) != NULL)
+        ATL_TRY(compute_guest_fail_exists(&compute_vm_kind, qemu->compute->options.node, create_op->in->vmid,
+                                          NULL, err));
+    ATL_TRY(compute_vm_check_settings(create_op->qemu, create_op->request, create_op->in->vmid,
+                                      create_op->config, err));
     (void)!compute_config_check(create_op->config, create_op->errors); /* errors are counted below */
     compute_request_check(create_op->config, NULL, create_op->in->vmid, create_op->errors);
     check_bridges(create_op);
@@ -310,24 +302,17 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
     struct atl_arena *arena = atl_request_arena(request);
     bool skiplock = in->has_skiplock && in->skiplock;
     struct compute_file file;
-    enum atl_code code = compute_vm_check_host_permission(qemu, request, skiplock, "skiplock", err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, skiplock, "skiplock", err));
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
     bool forget = false;
-    code = compute_ha_check_removal(qemu->compute, &compute_vm_kind, in->vmid, in->has_purge && in->purge,
-                                    &forget, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ha_check_removal(qemu->compute, &compute_vm_kind, in->vmid, in->has_purge && in->purge,
+                                     &forget, err));
     const Atoll__Qemu__V1__Config *config = file.main->config;
     if (config->has_protection && config->protection)
         return atl_fail(err, ATL_E_STATE, NULL, "can't remove VM %" PRIu32 " - protection mode enabled",
                         in->vmid);
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
         return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is running - destroy failed", in->vmid);
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
@@ -368,27 +353,19 @@ static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_req
     bool skiplock = in->has_skiplock && in->skiplock;
     struct compute_file file;
     uint64_t size = 0;
-    enum atl_code code = compute_vm_check_host_permission(qemu, request, skiplock, "skiplock", err);
-    if (code == ATL_OK)
-        code = compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err);
-    if (code == ATL_OK)
-        code = compute_size_parse(in->size[0] == '+' ? in->size + 1 : in->size, "size", &size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, skiplock, "skiplock", err));
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
+    ATL_TRY(compute_size_parse(in->size[0] == '+' ? in->size + 1 : in->size, "size", &size, err));
     const Atoll__Qemu__V1__Drive *drive = compute_drive_find(file.main->config, in->disk);
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
-        code = compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (strcmp(in->disk, "efidisk0") == 0 || strcmp(in->disk, "tpmstate0") == 0)
         return atl_fail(err, ATL_E_STATE, "disk", "'%s' has a fixed size", in->disk);
     if (drive == NULL)
         return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
-    code = compute_check_needs(qemu->compute, request,
-                               compute_volume_needs(&compute_vm_kind, in->vmid, "disk", drive->file, arena),
-                               err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_check_needs(qemu->compute, request,
+                                compute_volume_needs(&compute_vm_kind, in->vmid, "disk", drive->file, arena),
+                                err));
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     (*ret_spec)->disk = in->disk;
     (*ret_spec)->size = in->size;

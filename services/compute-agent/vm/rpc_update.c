@@ -70,20 +70,14 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
 {
     struct atl_arena *arena = atl_request_arena(update->request);
     char digest[ATL_DIGEST_SIZE];
-    enum atl_code code = compute_vm_load_config(update->qemu, update->vmid, arena, ret_file, ret_text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_load_config(update->qemu, update->vmid, arena, ret_file, ret_text, err));
     atl_digest((*ret_text)->bytes, (*ret_text)->size, digest);
-    code = atl_digest_check(digest, update->digest, err);
-    if (code == ATL_OK && compute_guest_lock_binds(ret_file->main->state->lock, update->skiplock))
-        code = compute_guest_check_unlocked(&compute_vm_kind, ret_file->main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(digest, update->digest, err));
+    if (compute_guest_lock_binds(ret_file->main->state->lock, update->skiplock))
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, ret_file->main->state->lock, err));
     bool replaces_lock = update->set_lock != NULL && ret_file->main->state->lock != NULL;
     if (replaces_lock || (update->remove != NULL && compute_list_has(update->remove, "lock"))) {
-        code = check_unlock(update, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_unlock(update, err));
         update->digest = atl_arena_strdup(arena, digest); /* a lock that is set after this check must stay */
     }
     const struct compute_change change = {.vmid = update->vmid,
@@ -173,16 +167,12 @@ static void fill_vmgenid(Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
 
 static enum atl_code check_permissions(struct update *update, struct atl_error *err)
 {
-    enum atl_code code =
-        compute_vm_check_host_permission(update->qemu, update->request, update->skiplock, "skiplock", err);
-    if (code == ATL_OK)
-        code = compute_vm_check_lock_permission(update->qemu, update->request, update->set_lock, err);
-    if (code == ATL_OK)
-        code = compute_vm_check_change_permission(update->qemu, update->request, update->vmid, update->set,
-                                                  update->remove, update->revert, err);
-    return code == ATL_OK
-               ? compute_vm_check_settings(update->qemu, update->request, update->vmid, update->set, err)
-               : code;
+    ATL_TRY(
+        compute_vm_check_host_permission(update->qemu, update->request, update->skiplock, "skiplock", err));
+    ATL_TRY(compute_vm_check_lock_permission(update->qemu, update->request, update->set_lock, err));
+    ATL_TRY(compute_vm_check_change_permission(update->qemu, update->request, update->vmid, update->set,
+                                               update->remove, update->revert, err));
+    return compute_vm_check_settings(update->qemu, update->request, update->vmid, update->set, err);
 }
 
 static Atoll__Qemu__V1__Work *build_spec(const struct update *update)

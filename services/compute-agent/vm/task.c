@@ -20,9 +20,7 @@ enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struc
                                                 .keep = worker->spec->keep,
                                                 .keep_count = worker->spec->n_keep,
                                                 .waits_for_quorum = true};
-    enum atl_code code = atl_task_bus(task, &worker->bus, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_bus(task, &worker->bus, err));
     worker->driver = compute_driver_find(worker->spec->driver);
     if (worker->driver == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "unknown driver '%s'", worker->spec->driver);
@@ -39,8 +37,8 @@ enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl
 enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
                                    size_t size, struct atl_error *err)
 {
-    enum atl_code code = compute_vm_task_init_offline(worker, task, spec, size, err);
-    return code == ATL_OK ? compute_vm_task_connect(worker, err) : code;
+    ATL_TRY(compute_vm_task_init_offline(worker, task, spec, size, err));
+    return compute_vm_task_connect(worker, err);
 }
 
 void compute_vm_task_done(struct compute_vm_task *worker)
@@ -57,19 +55,15 @@ enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_e
 {
     /* A user gets an error at once if the quorum is missing. A task of the node, such as a boot start, waits.
      */
-    enum atl_code code = compute_guest_acquire_lock(&worker->guest, worker->spec->user == NULL, err);
-    if (code == ATL_OK)
-        code = compute_vm_read_config(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_acquire_lock(&worker->guest, worker->spec->user == NULL, err));
+    ATL_TRY(compute_vm_read_config(worker, err));
     if (worker->spec->has_skiplock && worker->spec->skiplock)
         return compute_vm_hooks.interrupt_replica(worker, err);
     const char *lock = worker->file.main->state->lock;
     if (worker->passes_lock == NULL || !compute_guest_lock_is(lock, worker->passes_lock))
-        code = compute_guest_check_unlocked(&compute_vm_kind, lock, err);
-    if (code == ATL_OK)
-        code = compute_vm_hooks.check_no_readers(worker, err);
-    return code == ATL_OK ? compute_vm_hooks.interrupt_replica(worker, err) : code;
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, lock, err));
+    ATL_TRY(compute_vm_hooks.check_no_readers(worker, err));
+    return compute_vm_hooks.interrupt_replica(worker, err);
 }
 
 /* The tree lock of a killed worker would otherwise block the guest until it expires. */
@@ -89,9 +83,9 @@ enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct 
         atl_task_log(worker->task, "cleaning up after the interrupted task %s", worker->spec->upid);
         release_dead_lock(worker);
     }
-    enum atl_code code = compute_vm_lock_guest(worker, err);
-    if (code != ATL_OK || worker->spec->upid != NULL)
-        return code;
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    if (worker->spec->upid != NULL)
+        return ATL_OK;
     /* A change must also work when the node's disk is full. */
     (void)!atl_task_write_note(worker->task, "owner", worker->guest.lock.owner, NULL);
     atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
@@ -100,9 +94,7 @@ enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct 
 
 enum atl_code compute_vm_read_config(struct compute_vm_task *worker, struct atl_error *err)
 {
-    enum atl_code code = compute_guest_read_file(&worker->guest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_read_file(&worker->guest, err));
     return compute_file_read(worker->guest.file.bytes, worker->guest.file.size, &worker->arena, &worker->file,
                              err);
 }

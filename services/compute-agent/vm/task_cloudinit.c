@@ -180,9 +180,7 @@ enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
     struct compute_cloudinit_info info = {.vmid = worker->spec->vmid};
     struct compute_cloudinit cloudinit;
     compute_vm_read_host_dns(&info, &worker->arena);
-    enum atl_code code = read_snippets(worker, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_snippets(worker, &info, err));
     compute_cloudinit_build(worker->file.main->config, &info, &worker->arena, &cloudinit);
     if (cloudinit.warning != NULL)
         atl_task_warn(worker->task, "%s", cloudinit.warning);
@@ -194,13 +192,10 @@ enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
         return atl_fail(err, ATL_E_IO, NULL, "cannot create a folder in '%s': %s", machine->run_dir,
                         strerror(reason));
     }
-    for (size_t i = 0; code == ATL_OK && i < cloudinit.count; i++)
-        code = write_file(staging.path, cloudinit.files[i].path, cloudinit.files[i].text, err);
-    if (code == ATL_OK)
-        code = build_image(&staging, cloudinit.label, err);
-    if (code == ATL_OK)
-        code = copy_image(&staging, volume, &worker->arena, err);
-    if (code == ATL_OK)
-        record_settings(worker);
-    return code;
+    for (size_t i = 0; i < cloudinit.count; i++)
+        ATL_TRY(write_file(staging.path, cloudinit.files[i].path, cloudinit.files[i].text, err));
+    ATL_TRY(build_image(&staging, cloudinit.label, err));
+    ATL_TRY(copy_image(&staging, volume, &worker->arena, err));
+    record_settings(worker);
+    return ATL_OK;
 }

@@ -79,10 +79,8 @@ static enum atl_code grow_launched_disk(struct compute_vm_task *worker, struct a
             continue;
         request.volid = drive->file;
         request.size_bytes = launch->disk_bytes;
-        enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
-                                           &worker->arena, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Resize, &request.base, 0,
+                              &worker->arena, &output, err));
         drive->size = atl_arena_alloc(&worker->arena, ATL_NUMBER_MAX);
         (void)atl_size_to_text(((const Atoll__Storage__V1__ResizeReply *)output)->size_bytes, drive->size);
     }
@@ -116,22 +114,17 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     worker->file = file;
     compute_vm_log_ignored(worker, file.main->config);
     compute_vm_pin_machine(worker, file.main->config, NULL);
-    enum atl_code code = compute_guest_download_image(worker->task, worker->spec->launch, err);
-    if (code == ATL_OK && worker->spec->imports_live)
-        code = compute_vm_hooks.plan_live_import(worker, created, import, err);
-    if (code == ATL_OK)
-        code = compute_vm_create_volumes(worker, file.main->config, created, err);
-    if (code == ATL_OK)
-        code = grow_launched_disk(worker, err);
-    if (code == ATL_OK && file.main->config->template_)
-        code = make_base_volumes(worker, created, err);
-    if (code == ATL_OK)
-        code = fill_defaults(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_download_image(worker->task, worker->spec->launch, err));
+    if (worker->spec->imports_live)
+        ATL_TRY(compute_vm_hooks.plan_live_import(worker, created, import, err));
+    ATL_TRY(compute_vm_create_volumes(worker, file.main->config, created, err));
+    ATL_TRY(grow_launched_disk(worker, err));
+    if (file.main->config->template_)
+        ATL_TRY(make_base_volumes(worker, created, err));
+    ATL_TRY(fill_defaults(worker, err));
     if (import->job != NULL)
         file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
-    code = compute_vm_write_config(worker, err);
+    enum atl_code code = compute_vm_write_config(worker, err);
     created->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
     return code;
 }
@@ -142,33 +135,28 @@ enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec,
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_vm_created_volumes created = {0};
     struct compute_vm_live_import import = {0};
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_vm_read_config(&worker, err);
-    if (code == ATL_OK)
-        code = compute_guest_check_reserved(&worker.guest, worker.file.main->state->lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_read_config(&worker, err));
+    ATL_TRY(compute_guest_check_reserved(&worker.guest, worker.file.main->state->lock, err));
     if (worker.spec->incoming != NULL && worker.spec->incoming->online)
         return compute_vm_hooks.receive_live(task, spec, size, err);
     if (worker.spec->incoming != NULL)
         return compute_vm_hooks.receive(&worker.guest, worker.spec->incoming, err);
-    code = build_guest(&worker, &created, &import, err);
+    enum atl_code code = build_guest(&worker, &created, &import, err);
     if (code != ATL_OK) {
         if (!created.in_use)
             compute_guest_undo_create(&worker.guest, created.volumes, created.count);
         return code;
     }
-    code = import.job != NULL ? import_live(&worker, &import, &created, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (import.job != NULL)
+        ATL_TRY(import_live(&worker, &import, &created, err));
     bool start = worker.spec->has_start && worker.spec->start;
     if (worker.spec->ha_managed) /* the HA manager starts it */
         return compute_ha_add(task, &compute_vm_kind, worker.spec->vmid, start, err);
     if (!start || import.job != NULL)
         return ATL_OK;
-    code = compute_vm_lock_guest(&worker, err);
-    return code == ATL_OK ? compute_vm_start_guest(&worker, err) : code;
+    ATL_TRY(compute_vm_lock_guest(&worker, err));
+    return compute_vm_start_guest(&worker, err);
 }
 
 /* --- destroy --- */
@@ -183,12 +171,11 @@ static void free_own_volumes(struct compute_vm_task *worker)
 
 static enum atl_code check_bases(struct compute_vm_task *worker, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid);
-         code == ATL_OK && *volid != NULL; volid++)
-        code = compute_volume_is_base(*volid) ? compute_guest_check_no_clones(&worker->guest, *volid, err)
-                                              : ATL_OK;
-    return code;
+    for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid); *volid != NULL;
+         volid++)
+        ATL_TRY(compute_volume_is_base(*volid) ? compute_guest_check_no_clones(&worker->guest, *volid, err)
+                                               : ATL_OK);
+    return ATL_OK;
 }
 
 static enum atl_code check_destroy(struct compute_vm_task *worker, struct atl_error *err)
@@ -198,9 +185,9 @@ static enum atl_code check_destroy(struct compute_vm_task *worker, struct atl_er
     if (config->has_protection && config->protection)
         return atl_fail(err, ATL_E_STATE, NULL, "can't remove VM %" PRIu32 " - protection mode enabled",
                         worker->spec->vmid);
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK || state == COMPUTE_STOPPED)
-        return code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    if (state == COMPUTE_STOPPED)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is running - destroy failed", worker->spec->vmid);
 }
 
@@ -214,10 +201,10 @@ static enum atl_code clean_up(struct compute_vm_task *worker, struct atl_error *
         return code;
     bool may_have_volumes = worker->spec->upid[0] != '\0';
     if (may_have_volumes) /* it may have waited for a guest of another cluster */
-        code = compute_vm_kill_qemu(worker, err);
-    if (may_have_volumes && code == ATL_OK)
-        code = compute_guest_stop_volume_jobs(&worker->guest, err);
-    return code == ATL_OK ? compute_guest_remove_leftovers(&worker->guest, may_have_volumes, err) : code;
+        ATL_TRY(compute_vm_kill_qemu(worker, err));
+    if (may_have_volumes)
+        ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    return compute_guest_remove_leftovers(&worker->guest, may_have_volumes, err);
 }
 
 void compute_vm_remove_run_dir(const struct compute_vm_task *worker)
@@ -244,21 +231,17 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, const uint8_t *spec
                                       struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK && worker.spec->upid != NULL)
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    if (worker.spec->upid != NULL)
         return clean_up(&worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_lock_guest(&worker, err);
-    if (code == ATL_OK)
-        code = check_destroy(&worker, err);
-    if (code == ATL_OK)
-        code = check_bases(&worker, err);
-    if (code == ATL_OK && worker.spec->purge)
-        code = compute_ha_remove(task, &compute_vm_kind, worker.spec->vmid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_lock_guest(&worker, err));
+    ATL_TRY(check_destroy(&worker, err));
+    ATL_TRY(check_bases(&worker, err));
+    if (worker.spec->purge)
+        ATL_TRY(compute_ha_remove(task, &compute_vm_kind, worker.spec->vmid, err));
     free_own_volumes(&worker);
     bool all = true; /* ignored: remaining volumes only cause warnings */
+    enum atl_code code = ATL_OK;
     if (worker.spec->has_unreferenced && worker.spec->unreferenced)
         code = compute_guest_free_unreferenced(&worker.guest, &all, err);
     if (code == ATL_OK)

@@ -68,9 +68,7 @@ static enum atl_code find_mapped(const struct search *search, enum compute_catal
 {
     struct compute_vm_task *worker = search->worker;
     struct compute_catalog catalog;
-    enum atl_code code = read_catalog(worker, kind, &catalog, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_catalog(worker, kind, &catalog, err));
     const struct compute_catalog_entry *entry = compute_catalog_find(&catalog, id, err);
     if (entry == NULL)
         return ATL_E_ABSENT;
@@ -96,11 +94,10 @@ static enum atl_code find_pci(const struct search *search, const Atoll__Qemu__V1
                               const char **ret_found, struct atl_error *err)
 {
     struct atl_arena *arena = &search->worker->arena;
-    enum atl_code code = pci->mapping != NULL
-                             ? find_mapped(search, COMPUTE_PCI, pci->mapping, pci->mdev, ret_found, err)
-                             : compute_host_find_pci(pci->host, arena, ret_found, err);
-    if (code != ATL_OK)
-        return code;
+    if (pci->mapping != NULL)
+        ATL_TRY(find_mapped(search, COMPUTE_PCI, pci->mapping, pci->mdev, ret_found, err));
+    else
+        ATL_TRY(compute_host_find_pci(pci->host, arena, ret_found, err));
     const char *address = compute_host_pci_first(*ret_found, arena);
     if (pci->mdev != NULL)
         *ret_found = address;
@@ -136,18 +133,17 @@ static const char **begin_slot(struct search *search, const char *prefix, uint32
 static enum atl_code find_slots(struct search *search, const Atoll__Qemu__V1__Config *config,
                                 struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < config->n_hostpci; i++)
-        code = find_pci(search, config->hostpci[i]->value,
-                        begin_slot(search, "hostpci", config->hostpci[i]->index), err);
-    for (size_t i = 0; code == ATL_OK && i < config->n_usb; i++)
+    for (size_t i = 0; i < config->n_hostpci; i++)
+        ATL_TRY(find_pci(search, config->hostpci[i]->value,
+                         begin_slot(search, "hostpci", config->hostpci[i]->index), err));
+    for (size_t i = 0; i < config->n_usb; i++)
         if (!compute_usb_is_spice(config->usb[i]->value))
-            code = find_usb(search, config->usb[i]->value, begin_slot(search, "usb", config->usb[i]->index),
-                            err);
-    for (size_t i = 0; code == ATL_OK && i < config->n_virtiofs; i++)
-        code = find_mapped(search, COMPUTE_DIR, config->virtiofs[i]->value->dirid, NULL,
-                           begin_slot(search, "virtiofs", config->virtiofs[i]->index), err);
-    return code;
+            ATL_TRY(find_usb(search, config->usb[i]->value, begin_slot(search, "usb", config->usb[i]->index),
+                             err));
+    for (size_t i = 0; i < config->n_virtiofs; i++)
+        ATL_TRY(find_mapped(search, COMPUTE_DIR, config->virtiofs[i]->value->dirid, NULL,
+                            begin_slot(search, "virtiofs", config->virtiofs[i]->index), err));
+    return ATL_OK;
 }
 
 static bool has_firmware(const struct compute_machine *machine)
@@ -217,10 +213,9 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
     struct search search = {
         .worker = worker, .devices = atl_arena_array(&worker->arena, struct compute_host_device, slots + 1)};
     struct atl_error error = {0};
-    enum atl_code code = slots > 0 ? check_slots(worker, config, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
-    code = find_slots(&search, config, &error);
+    if (slots > 0)
+        ATL_TRY(check_slots(worker, config, err));
+    enum atl_code code = find_slots(&search, config, &error);
     if (code == ATL_OK && compute_cpu_is_custom(config->cpu)) {
         struct compute_catalog models;
         search.name = "cpu";
@@ -245,11 +240,8 @@ static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct
     ATL_BUF_AT_EXIT struct atl_buf store = {0};
     if (volume == NULL || machine->ovmf_vars == NULL)
         return ATL_OK;
-    enum atl_code code = atl_fs_read(volume->path, EFI_DISK_MAX, NULL, &disk, err);
-    if (code == ATL_OK)
-        code = atl_fs_read(machine->ovmf_vars, EFI_DISK_MAX, NULL, &store, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_read(volume->path, EFI_DISK_MAX, NULL, &disk, err));
+    ATL_TRY(atl_fs_read(machine->ovmf_vars, EFI_DISK_MAX, NULL, &store, err));
     if (disk.length < store.length || store.length == 0)
         return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
     if (!compute_efi_store_place((uint8_t *)disk.data, disk.length, (const uint8_t *)store.data,
@@ -337,17 +329,16 @@ enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
 {
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     compute_vm_release_devices(worker); /* an earlier start may have been interrupted */
-    enum atl_code code = check_encryption(config, machine, err);
-    if (code == ATL_OK)
-        code = check_huge_pages(config, err);
-    if (code == ATL_OK)
-        code = fill_efi_disk(machine, err);
-    for (size_t i = 0; code == ATL_OK && i < config->n_hostpci; i++)
-        code = config->hostpci[i]->value->mdev != NULL ? create_mdev(worker, machine, config->hostpci[i], err)
-                                                       : detach_pci(worker, machine, config->hostpci[i], err);
-    if (code == ATL_OK && config->tpmstate0 != NULL && worker->driver == &compute_libvirt_driver)
-        code = compute_vm_start_tpm(worker, machine, err);
-    return code;
+    ATL_TRY(check_encryption(config, machine, err));
+    ATL_TRY(check_huge_pages(config, err));
+    ATL_TRY(fill_efi_disk(machine, err));
+    for (size_t i = 0; i < config->n_hostpci; i++)
+        ATL_TRY(config->hostpci[i]->value->mdev != NULL
+                    ? create_mdev(worker, machine, config->hostpci[i], err)
+                    : detach_pci(worker, machine, config->hostpci[i], err));
+    if (config->tpmstate0 != NULL && worker->driver == &compute_libvirt_driver)
+        ATL_TRY(compute_vm_start_tpm(worker, machine, err));
+    return ATL_OK;
 }
 
 void compute_vm_release_devices(struct compute_vm_task *worker)

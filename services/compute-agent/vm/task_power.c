@@ -59,12 +59,10 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     const Atoll__Qemu__V1__Config held = hold_back_disks(worker);
     compute_pending_apply(&worker->file, worker->spec->vmid, &plan);
     *worker->file.pending->config = held;
-    enum atl_code code = compute_vm_write_config(worker, err);
-    if (code == ATL_OK) {
-        atl_task_log(worker->task, "applied the pending changes");
-        free_dropped(worker, &plan);
-    }
-    return code;
+    ATL_TRY(compute_vm_write_config(worker, err));
+    atl_task_log(worker->task, "applied the pending changes");
+    free_dropped(worker, &plan);
+    return ATL_OK;
 }
 
 static enum atl_code override_config(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *config,
@@ -139,13 +137,14 @@ static enum atl_code start_and_plug(struct compute_vm_task *worker, const struct
     const Atoll__Network__V1__PortsRequest *ports = compute_vm_task_ports(worker, config, NULL);
     const bool stays_paused =
         worker->memory != NULL || worker->starts_paused || (config->has_freeze && config->freeze);
-    enum atl_code code = worker->memory != NULL
-                             ? compute_vm_hooks.restore_memory(worker, machine, err)
-                             : worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
-                                                     stays_paused || ports->n_nic > 0, err);
-    if (code != ATL_OK || ports->n_nic == 0)
-        return code;
-    code = compute_ports_plug(worker->task, ports, err);
+    if (worker->memory != NULL)
+        ATL_TRY(compute_vm_hooks.restore_memory(worker, machine, err));
+    else
+        ATL_TRY(worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
+                                      stays_paused || ports->n_nic > 0, err));
+    if (ports->n_nic == 0)
+        return ATL_OK;
+    enum atl_code code = compute_ports_plug(worker->task, ports, err);
     if (code == ATL_OK && !stays_paused)
         code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK) /* report the first failure */
@@ -204,15 +203,11 @@ static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl
         request.vmid = worker->spec->vmid;
         pb_storage_copy_volume_request_set_format(&request, "raw");
         pb_storage_copy_volume_request_set_purpose(&request, "images");
-        enum atl_code code = compute_guest_copy_volume(&worker->guest, &request, &volid, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_copy_volume(&worker->guest, &request, &volid, err));
         compute_disk_set_volume(disk, volid, &worker->arena);
         compute_unused_add(config, old, &worker->arena);
         atl_task_log(worker->task, "%s: converted '%s' to '%s'", disk->name, old, volid);
-        code = compute_vm_write_config(worker, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_vm_write_config(worker, err));
     }
     return ATL_OK;
 }
@@ -233,31 +228,20 @@ enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_
     Atoll__Qemu__V1__Config *config = worker->file.main->config;
     if (config->has_template_ && config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
-    enum atl_code code = check_base_volumes(worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_hooks.adopt_replica(worker, false, err);
-    if (code == ATL_OK)
-        code = apply_pending(worker, err);
-    if (code == ATL_OK)
-        code = convert_firmware(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_base_volumes(worker, err));
+    ATL_TRY(compute_vm_hooks.adopt_replica(worker, false, err));
+    ATL_TRY(apply_pending(worker, err));
+    ATL_TRY(convert_firmware(worker, err));
     config = worker->file.main->config;
     compute_vm_log_without_effect(worker, config);
     check_boot_order(worker, config);
-    code = override_config(worker, config, err);
-    if (code == ATL_OK)
-        code = run_hook(worker, COMPUTE_PRE_START, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(override_config(worker, config, err));
+    ATL_TRY(run_hook(worker, COMPUTE_PRE_START, err));
     struct compute_machine machine;
-    code = compute_vm_machine(worker, config, &machine, err);
-    if (code == ATL_OK && strcmp(machine.accel, "auto") == 0)
+    ATL_TRY(compute_vm_machine(worker, config, &machine, err));
+    if (strcmp(machine.accel, "auto") == 0)
         machine.accel = compute_vm_accelerator(worker);
-    if (code == ATL_OK)
-        code = compute_vm_write_cloudinit(worker, &machine, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_write_cloudinit(worker, &machine, err));
     if (strcmp(machine.accel, "kvm") != 0 && (!config->has_kvm || config->kvm) && !compute_is_arm(config) &&
         worker->driver == &compute_libvirt_driver)
         atl_task_log(worker->task,
@@ -284,9 +268,7 @@ static bool may_force(const struct compute_vm_task *worker)
 /* Ends a shutdown by force. The guest may lose data, so the task does not end with "OK". */
 static enum atl_code force_off(struct compute_vm_task *worker, const char *why, struct atl_error *err)
 {
-    enum atl_code code = stop_now(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(stop_now(worker, err));
     atl_task_warn(worker->task, "VM %" PRIu32 " was powered off by force: %s", worker->spec->vmid, why);
     return ATL_OK;
 }
@@ -295,9 +277,9 @@ static enum atl_code resume_guest(struct compute_vm_task *worker, struct atl_err
 {
     uint32_t vmid = worker->spec->vmid;
     struct compute_pause pause = worker->driver->why_paused(worker->hypervisor, vmid);
-    enum atl_code code = worker->driver->resume(worker->hypervisor, vmid, err);
-    if (code != ATL_OK || !compute_pause_is_io(&pause))
-        return code;
+    ATL_TRY(worker->driver->resume(worker->hypervisor, vmid, err));
+    if (!compute_pause_is_io(&pause))
+        return ATL_OK;
     for (struct atl_wait wait = atl_task_wait(worker->task, io_retry_time, poll_period);
          atl_wait_pause(&wait);) {
         pause = worker->driver->why_paused(worker->hypervisor, vmid);
@@ -316,13 +298,12 @@ static enum atl_code choose_action(struct compute_vm_task *worker, enum compute_
 {
     enum compute_state state = COMPUTE_STOPPED;
     char text[128];
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     *ret_do = false;
     enum compute_action action = compute_guest_action(state, command);
     if (action == COMPUTE_REFUSE && command == COMPUTE_START && worker->spec->user == NULL)
         action = COMPUTE_DONE; /* high availability, startall and the boot only want the guest to run */
+    enum atl_code code = ATL_OK;
     switch (action) {
     case COMPUTE_REFUSE:
         compute_guest_action_text(state, command, worker->spec->vmid, text);
@@ -367,12 +348,12 @@ enum atl_code compute_vm_task_start(struct atl_task *task, const uint8_t *spec, 
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_START, &todo, err);
-    if (code != ATL_OK || !todo)
-        return code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_START, &todo, err));
+    if (!todo)
+        return ATL_OK;
     struct compute_vm_timeout limit;
     compute_vm_timeout_begin(&limit, &worker);
-    code = compute_vm_start_guest(&worker, err);
+    enum atl_code code = compute_vm_start_guest(&worker, err);
     if (!compute_vm_timeout_end(&limit))
         return code;
     (void)stop_now(&worker, NULL); /* QEMU may have come up after the limit */
@@ -384,9 +365,8 @@ enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_er
 {
     enum compute_state state = COMPUTE_STOPPED;
     compute_vm_kill_tpm(worker);
-    enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+    enum atl_code code = ATL_OK;
     if (state != COMPUTE_STOPPED)
         code = worker->driver->abandon(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK && code != ATL_E_ABSENT) /* it may have exited already */
@@ -423,15 +403,15 @@ enum atl_code compute_vm_task_stop(struct atl_task *task, const uint8_t *spec, s
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_STOP, &todo, err);
-    if (code == ATL_OK && worker.spec->migrated_from != NULL)
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_STOP, &todo, err));
+    if (worker.spec->migrated_from != NULL)
         return stop_leftover(&worker, err);
-    if (code != ATL_OK || !todo)
-        return code;
+    if (!todo)
+        return ATL_OK;
     struct compute_vm_timeout limit;
     (void)run_hook(&worker, COMPUTE_PRE_STOP, NULL);
     compute_vm_timeout_begin(&limit, &worker);
-    code = stop_now(&worker, err);
+    enum atl_code code = stop_now(&worker, err);
     if (compute_vm_timeout_end(&limit))
         atl_task_warn(task, "QEMU did not exit within %" PRId64 " s and was killed", worker.spec->timeout_s);
     if (code == ATL_OK)
@@ -444,14 +424,12 @@ enum atl_code compute_vm_task_stopped(struct atl_task *task, const uint8_t *spec
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     enum compute_state state = COMPUTE_RUNNING;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_vm_lock_guest(&worker, err);
-    if (code == ATL_OK)
-        code = worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err);
-    if (code == ATL_OK && state == COMPUTE_STOPPED)
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_lock_guest(&worker, err));
+    ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
+    if (state == COMPUTE_STOPPED)
         finish_stop(&worker);
-    return code;
+    return ATL_OK;
 }
 
 /* Waits until the guest has stopped. Errors: ATL_E_DEADLINE. */
@@ -460,12 +438,10 @@ static enum atl_code wait_off(struct compute_vm_task *worker, int64_t seconds, s
     struct atl_wait wait = atl_wait_begin(seconds * ATL_SECOND, poll_period); /* the renewal notices a stop */
     for (;;) {
         enum compute_state state = COMPUTE_RUNNING;
-        enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
-        if (code != ATL_OK || state == COMPUTE_STOPPED)
-            return code;
-        code = compute_guest_renew_lock(&worker->guest, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
+        if (state == COMPUTE_STOPPED)
+            return ATL_OK;
+        ATL_TRY(compute_guest_renew_lock(&worker->guest, err));
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "VM quit/powerdown failed - got timeout");
     }
@@ -511,10 +487,9 @@ static enum atl_code power_down(struct compute_vm_task *worker, int64_t seconds,
 enum atl_code compute_vm_shut_down(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err)
 {
     (void)run_hook(worker, COMPUTE_PRE_STOP, NULL);
-    enum atl_code code = power_down(worker, seconds, err);
-    if (code == ATL_OK)
-        finish_stop(worker);
-    return code;
+    ATL_TRY(power_down(worker, seconds, err));
+    finish_stop(worker);
+    return ATL_OK;
 }
 
 static enum atl_code shutdown_guest(struct compute_vm_task *worker, struct atl_error *err)
@@ -529,8 +504,8 @@ enum atl_code compute_vm_task_shutdown(struct atl_task *task, const uint8_t *spe
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_SHUTDOWN, &todo, err);
-    return code == ATL_OK && todo ? shutdown_guest(&worker, err) : code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_SHUTDOWN, &todo, err));
+    return todo ? shutdown_guest(&worker, err) : ATL_OK;
 }
 
 enum atl_code compute_vm_task_reboot(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -538,10 +513,9 @@ enum atl_code compute_vm_task_reboot(struct atl_task *task, const uint8_t *spec,
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_REBOOT, &todo, err);
-    if (code == ATL_OK)
-        code = shutdown_guest(&worker, err);
-    return code == ATL_OK ? compute_vm_start_guest(&worker, err) : code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_REBOOT, &todo, err));
+    ATL_TRY(shutdown_guest(&worker, err));
+    return compute_vm_start_guest(&worker, err);
 }
 
 enum atl_code compute_vm_task_reset(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -549,8 +523,8 @@ enum atl_code compute_vm_task_reset(struct atl_task *task, const uint8_t *spec, 
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_RESET, &todo, err);
-    return code == ATL_OK ? worker.driver->reset(worker.hypervisor, worker.spec->vmid, err) : code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_RESET, &todo, err));
+    return worker.driver->reset(worker.hypervisor, worker.spec->vmid, err);
 }
 
 enum atl_code compute_vm_task_suspend(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -558,8 +532,8 @@ enum atl_code compute_vm_task_suspend(struct atl_task *task, const uint8_t *spec
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_SUSPEND, &todo, err);
-    return code == ATL_OK && todo ? worker.driver->suspend(worker.hypervisor, worker.spec->vmid, err) : code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_SUSPEND, &todo, err));
+    return todo ? worker.driver->suspend(worker.hypervisor, worker.spec->vmid, err) : ATL_OK;
 }
 
 enum atl_code compute_vm_task_resume(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -567,6 +541,6 @@ enum atl_code compute_vm_task_resume(struct atl_task *task, const uint8_t *spec,
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    enum atl_code code = begin_command(&worker, task, spec, size, COMPUTE_RESUME, &todo, err);
-    return code == ATL_OK && todo ? resume_guest(&worker, err) : code;
+    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_RESUME, &todo, err));
+    return todo ? resume_guest(&worker, err) : ATL_OK;
 }

@@ -31,9 +31,7 @@ static enum atl_code choose_size(struct compute_resize *resize, struct atl_error
     const uint64_t now = resize->info->size_bytes;
     const char *text = worker->spec->size;
     uint64_t size = 0;
-    enum atl_code code = compute_size_parse(text[0] == '+' ? text + 1 : text, "size", &size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_size_parse(text[0] == '+' ? text + 1 : text, "size", &size, err));
     if (text[0] == '+')
         size += now;
     size = compute_disk_direct_size("raw", size);
@@ -76,11 +74,8 @@ static enum atl_code set_size(struct compute_resize *resize, struct atl_error *e
     const Atoll__Storage__V1__VolumeInfo *info = resize->info;
     const uint64_t now_bytes = info->size_bytes;
     uint64_t size_bytes = resize->size_bytes;
-    enum atl_code code = size_bytes > now_bytes || info->grows_outside
-                             ? grow_volume(worker, drive->file, info, &size_bytes, err)
-                             : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (size_bytes > now_bytes || info->grows_outside)
+        ATL_TRY(grow_volume(worker, drive->file, info, &size_bytes, err));
     compute_crash_at_step(worker->task, "vm-resize-grown");
     char text[24];
     compute_size_format(size_bytes > now_bytes ? size_bytes : now_bytes, text, sizeof text);
@@ -114,10 +109,9 @@ static enum atl_code write_note(struct compute_resize *resize, struct atl_error 
     const struct resize_op *op = (struct resize_op *)resize;
     const char *note =
         atl_arena_format(&op->worker->arena, "%" PRIu64 " %s", resize->size_bytes, op->drive->file);
-    const enum atl_code code = atl_task_write_note(op->worker->task, "size", note, err);
-    if (code == ATL_OK)
-        compute_crash_at_step(op->worker->task, "vm-resize-noted");
-    return code;
+    ATL_TRY(atl_task_write_note(op->worker->task, "size", note, err));
+    compute_crash_at_step(op->worker->task, "vm-resize-noted");
+    return ATL_OK;
 }
 
 /* Without the note, the interrupted task has changed nothing. */
@@ -138,11 +132,8 @@ enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec,
                                      struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
-    if (code == ATL_OK)
-        code = compute_vm_lock_for_change(&worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_lock_for_change(&worker, err));
     static const struct compute_resize_hooks hooks = {
         .find = find_disk, .choose_size = choose_size, .record = write_note, .grow = set_size};
     struct resize_op op = {.resize = {.hooks = &hooks, .guest = &worker.guest},

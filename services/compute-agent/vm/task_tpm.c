@@ -89,10 +89,8 @@ static enum atl_code run_swtpm(struct compute_vm_task *worker, const struct atl_
     struct atl_loop *loop = atl_task_loop(worker->task);
     struct atl_process *process = NULL;
     bool ended = false;
-    enum atl_code code = atl_process_start(loop, options, on_swtpm_ended, &ended, &process, err);
-    if (code != ATL_OK)
-        return code;
-    code = note_pid(worker, atl_process_pid(process), err);
+    ATL_TRY(atl_process_start(loop, options, on_swtpm_ended, &ended, &process, err));
+    enum atl_code code = note_pid(worker, atl_process_pid(process), err);
     if (code != ATL_OK) {
         atl_process_free(process);
         return code;

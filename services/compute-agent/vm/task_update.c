@@ -58,10 +58,9 @@ static enum atl_code read_domain(struct compute_vm_task *worker, const char **re
     ATL_FREE_AT_EXIT char *xml = NULL;
     if (worker->driver->domain == NULL)
         return ATL_OK;
-    enum atl_code code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
-    if (code == ATL_OK)
-        *ret_xml = atl_arena_strdup(&worker->arena, xml);
-    return code;
+    ATL_TRY(worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err));
+    *ret_xml = atl_arena_strdup(&worker->arena, xml);
+    return ATL_OK;
 }
 
 /* A detach succeeds even if the guest keeps the device. libvirt takes the device out of the domain when it
@@ -72,9 +71,9 @@ static enum atl_code await_release(const struct hot *hot, const char *name, stru
         atl_task_wait(hot->worker->task, hot->release_by - atl_clock_monotonic(), 100 * ATL_MS);
     for (;;) {
         const char *domain = "";
-        enum atl_code code = read_domain(hot->worker, &domain, err);
-        if (code != ATL_OK || !compute_domain_has(domain, name))
-            return code;
+        ATL_TRY(read_domain(hot->worker, &domain, err));
+        if (!compute_domain_has(domain, name))
+            return ATL_OK;
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, name, "the guest has not released it");
     }
@@ -133,32 +132,29 @@ static enum atl_code look_up_device(struct hot *hot, const Atoll__Qemu__V1__Conf
     struct atl_arena *arena = &hot->worker->arena;
     Atoll__Qemu__V1__Config only = pb_qemu_config();
     const char *value = compute_setting_get(config, name, arena);
-    enum atl_code code = value != NULL ? compute_setting_set(&only, name, value, arena, err) : ATL_OK;
-    return code == ATL_OK ? compute_vm_machine(hot->worker, &only, &hot->machine, err) : code;
+    if (value != NULL)
+        ATL_TRY(compute_setting_set(&only, name, value, arena, err));
+    return compute_vm_machine(hot->worker, &only, &hot->machine, err);
 }
 
 static enum atl_code send_device(const struct hot *hot, enum compute_device_action action, const char *xml,
                                  struct atl_error *err)
 {
-    enum atl_code code = compute_guest_renew_lock(&hot->worker->guest, err);
-    return code == ATL_OK
-               ? hot->worker->driver->device(hot->worker->hypervisor, hot->guest.vmid, action, xml, err)
-               : code;
+    ATL_TRY(compute_guest_renew_lock(&hot->worker->guest, err));
+    return hot->worker->driver->device(hot->worker->hypervisor, hot->guest.vmid, action, xml, err);
 }
 
 static enum atl_code unplug_by_name(const struct hot *hot, const char *name, struct atl_error *err)
 {
-    enum atl_code code =
-        send_device(hot, COMPUTE_DETACH_ALIAS, atl_arena_format(&hot->worker->arena, "ua-%s", name), err);
-    return code == ATL_OK ? await_release(hot, name, err) : code;
+    ATL_TRY(
+        send_device(hot, COMPUTE_DETACH_ALIAS, atl_arena_format(&hot->worker->arena, "ua-%s", name), err));
+    return await_release(hot, name, err);
 }
 
 static enum atl_code plug_usb(struct hot *hot, const char *name, struct atl_error *err)
 {
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
-    enum atl_code code = look_up_device(hot, hot->guest.config, name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(look_up_device(hot, hot->guest.config, name, err));
     compute_usb_xml(&hot->guest, name, &xml);
     return send_device(hot, COMPUTE_ATTACH, xml.out.data, err);
 }
@@ -188,18 +184,16 @@ static enum atl_code change_memory(const struct hot *hot, struct atl_error *err)
         compute_dimm_xml(present, wanted - present, &xml);
         return send_device(hot, COMPUTE_ATTACH, xml.out.data, err);
     }
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK && present > wanted) {
+    while (present > wanted) {
         if (domain == NULL ||
             !compute_domain_has(domain, atl_arena_format(&hot->worker->arena, "dimm%" PRIu64, wanted)))
             return atl_fail(err, ATL_E_STATE, "memory",
                             "memory shrinks only to a size that it had since the start");
         present = compute_domain_top_dimm(domain);
-        code = unplug_by_name(hot, atl_arena_format(&hot->worker->arena, "dimm%" PRIu64, present), err);
-        if (code == ATL_OK)
-            code = read_domain(hot->worker, &domain, err);
+        ATL_TRY(unplug_by_name(hot, atl_arena_format(&hot->worker->arena, "dimm%" PRIu64, present), err));
+        ATL_TRY(read_domain(hot->worker, &domain, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* A running guest must see the medium leave, or it keeps the old content in its cache. */
@@ -209,9 +203,7 @@ static enum atl_code regenerate_cloudinit(struct hot *hot, struct atl_error *err
     COMPUTE_XML_AT_EXIT struct compute_xml empty = {0};
     COMPUTE_XML_AT_EXIT struct compute_xml loaded = {0};
     struct atl_error error = {0};
-    enum atl_code code = look_up_device(hot, hot->guest.config, drive->name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(look_up_device(hot, hot->guest.config, drive->name, err));
     if (hot->domain == NULL || !compute_domain_has(hot->domain, drive->name) ||
         !compute_drive_is_cdrom(drive->drive))
         return compute_vm_write_cloudinit(hot->worker, &hot->machine, err);
@@ -220,11 +212,9 @@ static enum atl_code regenerate_cloudinit(struct hot *hot, struct atl_error *err
     hot->machine.volume_count = 0;
     (void)device_xml(hot, hot->guest.config, drive->name, &empty);
     hot->machine.volume_count = volume_count;
-    code = send_device(hot, COMPUTE_CHANGE, empty.out.data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(send_device(hot, COMPUTE_CHANGE, empty.out.data, err));
     enum atl_code written = compute_vm_write_cloudinit(hot->worker, &hot->machine, &error);
-    code = send_device(hot, COMPUTE_CHANGE, loaded.out.data, err);
+    enum atl_code code = send_device(hot, COMPUTE_CHANGE, loaded.out.data, err);
     return written == ATL_OK ? code : atl_fail(err, written, NULL, "%s", error.text);
 }
 
@@ -262,9 +252,9 @@ static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, co
     struct atl_wait wait = atl_task_wait(hot->worker->task, 2 * RELEASE_WITHIN, 500 * ATL_MS);
     do {
         (void)send_device(hot, COMPUTE_DETACH, xml, NULL); /* it fails while an earlier request is open */
-        enum atl_code code = read_domain(hot->worker, ret_domain, err);
-        if (code != ATL_OK || !compute_domain_has_controller(*ret_domain, index))
-            return code;
+        ATL_TRY(read_domain(hot->worker, ret_domain, err));
+        if (!compute_domain_has_controller(*ret_domain, index))
+            return ATL_OK;
     } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest has not released the SCSI controller");
 }
@@ -277,16 +267,14 @@ static enum atl_code plug_controller(struct hot *hot, uint32_t index, const stru
     const int64_t queues = drive != NULL && drive->drive->queues > 0 ? drive->drive->queues : 0;
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     const char *domain = "";
-    enum atl_code code = read_domain(hot->worker, &domain, err);
-    if (code == ATL_OK && compute_domain_has_controller(domain, index)) {
+    ATL_TRY(read_domain(hot->worker, &domain, err));
+    if (compute_domain_has_controller(domain, index)) {
         if (drive == NULL || compute_domain_controller_fits(domain, index, has_iothread, (uint64_t)queues))
             return ATL_OK;
-        code = unplug_controller(hot, index, &domain, err);
+        ATL_TRY(unplug_controller(hot, index, &domain, err));
     }
-    if (code == ATL_OK && has_iothread)
-        code = provide_iothread(hot, domain, err);
-    if (code != ATL_OK)
-        return code;
+    if (has_iothread)
+        ATL_TRY(provide_iothread(hot, domain, err));
     compute_scsi_controller_xml(&hot->guest, index, &xml);
     return send_device(hot, COMPUTE_ATTACH, xml.out.data, err);
 }
@@ -312,21 +300,20 @@ static void unplug_idle_controllers(const struct hot *hot)
 static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *drive, struct atl_error *err)
 {
     const char *domain = "";
-    enum atl_code code = ATL_OK;
     if (hot->domain == NULL || drive == NULL)
         return ATL_OK;
     if (drive->bus == COMPUTE_SCSI && compute_scsi_is_single(hot->guest.config)) {
-        for (uint32_t index = 0; code == ATL_OK && index < drive->index; index++) {
+        for (uint32_t index = 0; index < drive->index; index++) {
             const struct compute_drive *lower = find_drive(hot, scsi_name(hot, index));
-            code = plug_controller(
-                hot, index, compute_domain_has(hot->domain, scsi_name(hot, index)) ? NULL : lower, err);
+            ATL_TRY(plug_controller(
+                hot, index, compute_domain_has(hot->domain, scsi_name(hot, index)) ? NULL : lower, err));
         }
-        return code == ATL_OK ? plug_controller(hot, drive->index, drive, err) : code;
+        return plug_controller(hot, drive->index, drive, err);
     }
     if (!compute_drive_wants_iothread(hot->guest.config, drive))
         return ATL_OK;
-    code = read_domain(hot->worker, &domain, err);
-    return code == ATL_OK ? provide_iothread(hot, domain, err) : code;
+    ATL_TRY(read_domain(hot->worker, &domain, err));
+    return provide_iothread(hot, domain, err);
 }
 
 static enum atl_code change_disk_limits(const struct hot *hot, const char *name, struct atl_error *err)
@@ -355,11 +342,9 @@ static enum atl_code hotplug_drive_or_net(struct hot *hot, enum compute_hot_kind
 {
     enum compute_device_action action = COMPUTE_CHANGE;
     const Atoll__Qemu__V1__Config *config = hot->guest.config;
-    enum atl_code code = look_up_device(hot, config, name, err);
-    if (code == ATL_OK && kind == COMPUTE_HOT_DISK_ADD)
-        code = prepare_disk(hot, find_drive(hot, name), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(look_up_device(hot, config, name, err));
+    if (kind == COMPUTE_HOT_DISK_ADD)
+        ATL_TRY(prepare_disk(hot, find_drive(hot, name), err));
     if (kind == COMPUTE_HOT_CPU_LIMITS)
         return apply_cpu_limits(hot, err);
     if (kind == COMPUTE_HOT_DISK_ADD || kind == COMPUTE_HOT_NET_ADD)
@@ -373,24 +358,22 @@ static enum atl_code hotplug_drive_or_net(struct hot *hot, enum compute_hot_kind
     if (!device_xml(hot, config, name, &xml))
         return atl_fail(err, ATL_E_INTERNAL, name, "the device is not configured");
     if (action != COMPUTE_DETACH) /* does nothing unless this is the cloud-init drive */
-        code = compute_vm_write_cloudinit(hot->worker, &hot->machine, err);
-    if (code == ATL_OK)
-        code = send_device(hot, action, xml.out.data, err);
-    if (code != ATL_OK || action != COMPUTE_DETACH)
-        return code;
-    code = await_release(hot, name, err);
-    if (code == ATL_OK && strncmp(name, "scsi", 4) == 0 && compute_scsi_is_single(config))
+        ATL_TRY(compute_vm_write_cloudinit(hot->worker, &hot->machine, err));
+    ATL_TRY(send_device(hot, action, xml.out.data, err));
+    if (action != COMPUTE_DETACH)
+        return ATL_OK;
+    ATL_TRY(await_release(hot, name, err));
+    if (strncmp(name, "scsi", 4) == 0 && compute_scsi_is_single(config))
         unplug_idle_controllers(hot);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code remove_port(const struct hot *hot, const char *name, struct atl_error *err)
 {
-    const enum atl_code code = unplug_by_name(hot, name, err);
-    if (code == ATL_OK)
-        compute_ports_unplug(hot->worker->task,
-                             compute_vm_task_ports(hot->worker, hot->before->main->config, name));
-    return code;
+    ATL_TRY(unplug_by_name(hot, name, err));
+    compute_ports_unplug(hot->worker->task,
+                         compute_vm_task_ports(hot->worker, hot->before->main->config, name));
+    return ATL_OK;
 }
 
 /* A guest reads the MTU only when it finds the device. */
@@ -405,17 +388,15 @@ static enum atl_code hotplug_net(struct hot *hot, enum compute_hot_kind kind, co
         return hotplug_drive_or_net(hot, kind, name, err);
     if (removes)
         return remove_port(hot, name, err);
-    enum atl_code code = look_up_device(hot, config, name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(look_up_device(hot, config, name, err));
     (void)device_xml(hot, config, name, &xml); /* it has a port, so it is configured */
     const char *present = compute_domain_net(hot->domain, name, &worker->arena);
     if (kind == COMPUTE_HOT_NET_CHANGE && present != NULL &&
         compute_net_guest_mtu(present) == compute_net_guest_mtu(xml.out.data))
         return compute_vm_connect_net(worker, name, present, err);
     if (present != NULL)
-        code = remove_port(hot, name, err);
-    return code == ATL_OK ? compute_vm_add_net(worker, name, xml.out.data, err) : code;
+        ATL_TRY(remove_port(hot, name, err));
+    return compute_vm_add_net(worker, name, xml.out.data, err);
 }
 
 static enum atl_code hotplug_setting(struct hot *hot, enum compute_hot_kind kind, const char *name,

@@ -77,9 +77,7 @@ enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struc
     request.has_keep = new_volume->cloudinit;
     request.keep = new_volume->cloudinit;
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
-    enum atl_code code = compute_guest_alloc_volume(&worker->guest, &request, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_guest_alloc_volume(&worker->guest, &request, &volume, err));
     if (!atl_volid_named(worker->guest.file.bytes, worker->guest.file.size,
                          volume->volid)) /* a cloud-init drive is reused */
         add_created(worker, created, volume->volid);
@@ -111,12 +109,9 @@ static enum atl_code wait_import(struct compute_vm_task *worker, const char *nam
         request.job = atl_arena_strdup(&worker->arena, job);
         pb_storage_import_wait_request_set_wait_ms(&request, 1000);
         const ProtobufCMessage *output = NULL;
-        enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
-        if (code == ATL_OK)
-            code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, 0,
-                                 &worker->arena, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_renew_lock(&worker->guest, err));
+        ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_ImportWait, &request.base, 0,
+                              &worker->arena, &output, err));
         const Atoll__Storage__V1__ImportWaitReply *reply =
             (const Atoll__Storage__V1__ImportWaitReply *)output;
         if (strcmp(reply->state, "failed") == 0)
@@ -144,10 +139,8 @@ static enum atl_code import_volume(struct compute_vm_task *worker, const struct 
     request.vmid = worker->spec->vmid;
     request.format = item->drive->format;
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Import, &request.base, 0,
-                                       &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Import, &request.base, 0, &worker->arena,
+                          &output, err));
     const Atoll__Storage__V1__ImportReply *job = (const Atoll__Storage__V1__ImportReply *)output;
     uint64_t size_bytes = job->size_bytes;
     atl_task_log(worker->task, "%s: importing '%s' as '%s'", item->name, item->drive->import_from,
@@ -155,7 +148,7 @@ static enum atl_code import_volume(struct compute_vm_task *worker, const struct 
     const char *const importing[] = {job->volid};
     compute_vm_note_loose_volumes(worker, created, importing, ATL_COUNT(importing));
     compute_crash_at_step(worker->task, "vm-volume-importing");
-    code = wait_import(worker, item->name, job->job, &size_bytes, err);
+    enum atl_code code = wait_import(worker, item->name, job->job, &size_bytes, err);
     if (code != ATL_OK) {
         cancel_import(worker, job->job);
         return code;
@@ -181,13 +174,11 @@ enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Q
             new_volume.size_bytes = compute_state_disk_bytes(&sized, drives[i].name);
             drives[i].drive->format = atl_arena_strdup(&worker->arena, "raw");
         }
-        enum atl_code code = compute_guest_renew_lock(&worker->guest, err);
-        if (code == ATL_OK && new_volume.import_from != NULL)
-            code = import_volume(worker, &drives[i], &new_volume, created, err);
-        else if (code == ATL_OK)
-            code = compute_vm_alloc_drive(worker, &drives[i], &new_volume, created, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_guest_renew_lock(&worker->guest, err));
+        if (new_volume.import_from != NULL)
+            ATL_TRY(import_volume(worker, &drives[i], &new_volume, created, err));
+        else
+            ATL_TRY(compute_vm_alloc_drive(worker, &drives[i], &new_volume, created, err));
         compute_state_disk_store(config, &drives[i]);
     }
     return ATL_OK;
@@ -198,10 +189,9 @@ static enum atl_code call_volume(struct compute_vm_task *worker, const struct at
                                  const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = atl_task_call(worker->task, rpc, &request->base, 0, &worker->arena, &output, err);
-    if (code == ATL_OK)
-        *ret_info = (const Atoll__Storage__V1__VolumeInfo *)output;
-    return code;
+    ATL_TRY(atl_task_call(worker->task, rpc, &request->base, 0, &worker->arena, &output, err));
+    *ret_info = (const Atoll__Storage__V1__VolumeInfo *)output;
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
@@ -292,9 +282,7 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
                                         struct compute_volume *volume, struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    enum atl_code code = call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, request, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, request, &info, err));
     volume->path = info->path;
     volume->format =
         strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";
@@ -375,12 +363,10 @@ enum atl_code compute_vm_machine(struct compute_vm_task *worker, const Atoll__Qe
     struct compute_volume *volumes = atl_arena_array(&worker->arena, struct compute_volume, count + 1);
     size_t used = 0;
     struct compute_machine network = {0};
-    enum atl_code code = check_ports(worker, config, &network, err);
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
+    ATL_TRY(check_ports(worker, config, &network, err));
+    for (size_t i = 0; i < count; i++)
         if (drives[i].drive->file != NULL && strcmp(drives[i].drive->file, "none") != 0)
-            code = volume_info(worker, &drives[i], &volumes[used++], err);
-    if (code != ATL_OK)
-        return code;
+            ATL_TRY(volume_info(worker, &drives[i], &volumes[used++], err));
     char *run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
                                      worker->spec->vmid);
     create_run_dir(worker, run_dir);

@@ -289,9 +289,7 @@ static enum atl_code read_info(const struct atl_file *file, struct compute_guest
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file data;
-    enum atl_code code = compute_file_read(file->bytes, file->size, &arena, &data, NULL);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_file_read(file->bytes, file->size, &arena, &data, NULL));
     const Atoll__Qemu__V1__Config *config = data.main->config;
     info->template_ = config->has_template_ && config->template_;
     info->serial = config->n_serial > 0;

@@ -77,9 +77,7 @@ static enum atl_code check_folder(const char *folder, struct atl_error *err)
 static enum atl_code mount_folder(const char *folder, int *ret_device, struct atl_error *err)
 {
     remove_dead_mount(folder);
-    enum atl_code code = check_folder(folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_folder(folder, err));
     ATL_CLOSE_AT_EXIT int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (device < 0 || fcntl(device, F_SETFD, 0) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open /dev/fuse: %s", strerror(errno));
@@ -90,7 +88,7 @@ static enum atl_code mount_folder(const char *folder, int *ret_device, struct at
         *ret_device = ATL_STEAL_FD(device);
         return ATL_OK;
     }
-    code = atl_fail(err, ATL_E_IO, NULL, "cannot mount %s: %s", folder, strerror(errno));
+    enum atl_code code = atl_fail(err, ATL_E_IO, NULL, "cannot mount %s: %s", folder, strerror(errno));
     if (is_new)
         (void)rmdir(folder);
     return code;

@@ -366,13 +366,11 @@ enum atl_code config_cluster_open(struct config_service *config, const struct co
     *ret_cluster = cluster;
     read_user(cluster);
     cluster->report = config_report_new(config);
-    enum atl_code code = open_tasks(cluster, options->tasks_dir, err);
-    if (code != ATL_OK || cluster->conf.state == CONFIG_ALONE)
-        return code;
-    code = config_local_etcd_channel(&cluster->node_files, cluster->conf.endpoints, config->loop,
-                                     &cluster->channel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_tasks(cluster, options->tasks_dir, err));
+    if (cluster->conf.state == CONFIG_ALONE)
+        return ATL_OK;
+    ATL_TRY(config_local_etcd_channel(&cluster->node_files, cluster->conf.endpoints, config->loop,
+                                      &cluster->channel, err));
     if (options->start->waiting)
         cluster->tick = atl_loop_timer(config->loop, TICK, TICK, poll_etcd_vote, cluster);
     else

@@ -46,9 +46,7 @@ static enum atl_code check_removal(const struct removal *removal, struct config_
                                    struct atl_error *err)
 {
     const struct atl_membership *now = config_cluster_membership(removal->cluster);
-    enum atl_code code = config_cluster_conf(removal->cluster, removal->arena, conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_conf(removal->cluster, removal->arena, conf, err));
     if (strcmp(removal->node, removal->cluster->node_files.node) == 0)
         return atl_fail(err, ATL_E_STATE, "node",
                         "a node cannot remove itself: switch it off, then remove it on another node");
@@ -56,8 +54,9 @@ static enum atl_code check_removal(const struct removal *removal, struct config_
     if (member != NULL && member->online && !removal->is_own_request)
         return atl_fail(err, ATL_E_STATE, "node", "'%s' is online; switch it off permanently first",
                         removal->node);
-    code = removal->force ? ATL_OK : check_guests(removal, err);
-    return code == ATL_OK ? config_corosync_remove(conf, removal->node, err) : code;
+    if (!removal->force)
+        ATL_TRY(check_guests(removal, err));
+    return config_corosync_remove(conf, removal->node, err);
 }
 
 static void on_stored(const struct config_store_result *result, void *user)

@@ -13,9 +13,8 @@ static enum atl_code describe_guest(const struct config_edit *edit, uint32_t vmi
     struct atl_arena *arena = atl_request_arena(edit->request);
     struct config_corosync conf = {.count = 0};
     bool alone = config->cluster->members == NULL;
-    enum atl_code code = alone ? ATL_OK : config_cluster_conf(config->cluster, arena, &conf, err);
-    if (code != ATL_OK)
-        return code;
+    if (!alone)
+        ATL_TRY(config_cluster_conf(config->cluster, arena, &conf, err));
     const char **members = atl_arena_array(arena, const char *, conf.count + 2);
     for (size_t i = 0; i < conf.count; i++)
         members[i] = atl_arena_strdup(arena, conf.nodes[i].name);

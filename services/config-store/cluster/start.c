@@ -70,10 +70,9 @@ static void install_restored_tree(const struct config_node_files *node_files)
 
 static enum atl_code start_daemons(const struct config_node_files *node_files, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_votes(node_files)
-                             ? config_daemon_set(node_files, "etcd", CONFIG_DAEMON_UP, err)
-                             : ATL_OK;
-    return code == ATL_OK ? config_daemon_set(node_files, "corosync", CONFIG_DAEMON_UP, err) : code;
+    if (config_node_files_votes(node_files))
+        ATL_TRY(config_daemon_set(node_files, "etcd", CONFIG_DAEMON_UP, err));
+    return config_daemon_set(node_files, "corosync", CONFIG_DAEMON_UP, err);
 }
 
 /* --- create --- */
@@ -93,19 +92,16 @@ static enum atl_code move_tree(struct config_cluster_start *start, struct atl_lo
     struct config_backend_chosen chosen;
     void *sqlite = NULL;
     uint64_t epoch = 0;
-    enum atl_code code = config_backend_choose(choice, loop, &chosen, err);
-    if (code == ATL_OK)
-        code = config_backend_sqlite.open(
-            &(const struct config_backend_options){.state_dir = start->node_files.dir}, &sqlite, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_backend_choose(choice, loop, &chosen, err));
+    ATL_TRY(config_backend_sqlite.open(
+        &(const struct config_backend_options){.state_dir = start->node_files.dir}, &sqlite, err));
     const struct config_move_options move = {.to = &chosen.options,
                                              .driver = &config_backend_sqlite,
                                              .backend = sqlite,
                                              .timeout = MOVE_TIMEOUT,
                                              .step = on_step,
                                              .user = &start->node_files};
-    code = config_etcd_move(&move, &epoch, err);
+    enum atl_code code = config_etcd_move(&move, &epoch, err);
     config_backend_sqlite.close(sqlite);
     return code;
 }
@@ -140,11 +136,8 @@ static enum atl_code begin_join(struct config_cluster_start *start, struct atl_l
                                 struct config_backend_choice *choice, struct atl_error *err)
 {
     struct atl_grpc *channel = NULL;
-    enum atl_code code = start_daemons(&start->node_files, err);
-    if (code == ATL_OK)
-        code = config_local_etcd_channel(&start->node_files, start->conf.endpoints, loop, &channel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(start_daemons(&start->node_files, err));
+    ATL_TRY(config_local_etcd_channel(&start->node_files, start->conf.endpoints, loop, &channel, err));
     enum config_etcd_state state = config_local_etcd_wait(
         channel, &(const struct config_local_etcd_wait){.loop = loop, .timeout = VOTE_TIMEOUT});
     atl_grpc_free(&channel);
@@ -159,11 +152,11 @@ static enum atl_code begin_join(struct config_cluster_start *start, struct atl_l
 enum atl_code config_cluster_begin(struct config_cluster_start *start, struct atl_loop *loop,
                                    struct config_backend_choice *choice, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_conf(&start->node_files, &start->conf, err);
-    if (code == ATL_OK && start->conf.state == CONFIG_ALONE)
+    ATL_TRY(config_node_files_conf(&start->node_files, &start->conf, err));
+    if (start->conf.state == CONFIG_ALONE)
         install_restored_tree(&start->node_files);
-    if (code != ATL_OK || start->conf.state == CONFIG_ALONE)
-        return code;
+    if (start->conf.state == CONFIG_ALONE)
+        return ATL_OK;
     if (start->conf.state == CONFIG_MOVING)
         return finish_create(start, loop, choice, err);
     if (start->conf.state == CONFIG_JOINING)
@@ -206,11 +199,9 @@ static enum atl_code read_standalone_tree(struct import_op *import_op, struct at
     void *sqlite = NULL;
     const struct config_backend_sink sink = {
         .user = import_op, .revision = load_revision, .file = load_file, .request = load_request};
-    enum atl_code code = config_backend_sqlite.open(
-        &(const struct config_backend_options){.state_dir = import_op->node_files->dir}, &sqlite, err);
-    if (code != ATL_OK)
-        return code;
-    code = config_backend_sqlite.load(sqlite, &sink, err);
+    ATL_TRY(config_backend_sqlite.open(
+        &(const struct config_backend_options){.state_dir = import_op->node_files->dir}, &sqlite, err));
+    enum atl_code code = config_backend_sqlite.load(sqlite, &sink, err);
     config_backend_sqlite.close(sqlite);
     return code;
 }
@@ -317,19 +308,16 @@ static enum atl_code wait_until_configured(struct config_service *config, struct
 
 static enum atl_code import_standalone_tree(struct import_op *import_op, struct atl_error *err)
 {
-    enum atl_code code = wait_until_configured(import_op->config, err);
-    if (code == ATL_OK)
-        code = read_standalone_tree(import_op, err);
-    if (code == ATL_OK)
-        code = check_guests(import_op, err);
-    if (code == ATL_OK)
-        code = config_node_files_empty(import_op->node_files, import_op->folder, err);
-    for (size_t i = 0; i < import_op->old.count && code == ATL_OK; i++) {
+    ATL_TRY(wait_until_configured(import_op->config, err));
+    ATL_TRY(read_standalone_tree(import_op, err));
+    ATL_TRY(check_guests(import_op, err));
+    ATL_TRY(config_node_files_empty(import_op->node_files, import_op->folder, err));
+    for (size_t i = 0; i < import_op->old.count; i++) {
         const struct config_file *file = import_op->old.files[i];
         if (!is_node_file(import_op, file) && strncmp(file->path, ".state/", 7) != 0)
-            code = archive_file(import_op, file, err);
+            ATL_TRY(archive_file(import_op, file, err));
     }
-    return code == ATL_OK ? import_node_files(import_op, err) : code;
+    return import_node_files(import_op, err);
 }
 
 /* --- undoing a failed join --- */
@@ -398,8 +386,8 @@ static enum atl_code check_removed(struct config_service *config, const struct c
     if (config_tree_get(config_store_tree(config->store), CONFIG_COROSYNC_CONF) == NULL ||
         is_configured(config))
         return ATL_OK;
-    enum atl_code code = config_node_files_leave(&start->node_files, why, err);
-    return code != ATL_OK ? code : atl_fail(err, ATL_E_STATE, NULL, "%s; it is standalone now", why);
+    ATL_TRY(config_node_files_leave(&start->node_files, why, err));
+    return atl_fail(err, ATL_E_STATE, NULL, "%s; it is standalone now", why);
 }
 
 enum atl_code config_cluster_finish(struct config_service *config, struct config_cluster_start *start,

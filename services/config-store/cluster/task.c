@@ -53,14 +53,10 @@ enum atl_code config_cluster_task_write(struct config_cluster_task *cluster_task
         .user = cluster_task->spec->user};
     config_etcd_yml_write(&etcd, &yml);
     config_corosync_write(texts->corosync, &corosync, &conf);
-    enum atl_code code = texts->no_etcd
-                             ? ATL_OK
-                             : config_node_files_write(&cluster_task->node_files, CONFIG_ETCD_YML, &yml, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(&cluster_task->node_files, "corosync/authkey", texts->authkey, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(&cluster_task->node_files, "corosync/corosync.conf", &conf, err);
-    return code;
+    if (!texts->no_etcd)
+        ATL_TRY(config_node_files_write(&cluster_task->node_files, CONFIG_ETCD_YML, &yml, err));
+    ATL_TRY(config_node_files_write(&cluster_task->node_files, "corosync/authkey", texts->authkey, err));
+    return config_node_files_write(&cluster_task->node_files, "corosync/corosync.conf", &conf, err);
 }
 
 enum atl_code config_cluster_task_set_state(struct config_cluster_task *cluster_task,
@@ -126,11 +122,10 @@ enum atl_code config_cluster_task_restart(struct config_cluster_task *cluster_ta
 {
     struct config_cluster_conf conf = {.state = CONFIG_ALONE};
     struct atl_buf why ATL_BUF_AT_EXIT = {0};
-    enum atl_code code = config_cluster_task_reset(cluster_task, err);
-    if (code == ATL_OK)
-        code = config_node_files_conf(&cluster_task->node_files, &conf, err);
-    if (code != ATL_OK || conf.state == CONFIG_MEMBER)
-        return code;
+    ATL_TRY(config_cluster_task_reset(cluster_task, err));
+    ATL_TRY(config_node_files_conf(&cluster_task->node_files, &conf, err));
+    if (conf.state == CONFIG_MEMBER)
+        return ATL_OK;
     if (config_node_files_read(&cluster_task->node_files, "cluster.why", &why, NULL) != ATL_OK ||
         why.length == 0)
         return atl_fail(err, ATL_E_STATE, NULL, "config-store restarted in state '%s'",
@@ -174,32 +169,21 @@ static enum atl_code create_files(struct config_cluster_task *cluster_task, stru
     const struct config_pki_subject subject = {
         .node = cluster_task->spec->node, .address = cluster_task->address, .cluster = conf->cluster};
     char *name ATL_FREE_AT_EXIT = atl_format("Atoll cluster %s", conf->cluster);
-    enum atl_code code = config_pki_create_ca(&cluster_task->node_files, &config_pki_current, name, err);
-    if (code == ATL_OK)
-        code = config_seal_create_key(
-            config_node_files_path(&cluster_task->node_files, CONFIG_SEAL_FILE, &cluster_task->arena), err);
-    if (code == ATL_OK)
-        code = config_pki_create_key(&cluster_task->node_files, &csr, err);
-    if (code == ATL_OK)
-        code =
-            config_pki_sign(&cluster_task->node_files, &config_pki_current, csr.data, &subject, &cert, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(&cluster_task->node_files, "etcd/node.pem", &cert, err);
-    if (code == ATL_OK)
-        code = config_secrets_authkey(&authkey, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_pki_create_ca(&cluster_task->node_files, &config_pki_current, name, err));
+    ATL_TRY(config_seal_create_key(
+        config_node_files_path(&cluster_task->node_files, CONFIG_SEAL_FILE, &cluster_task->arena), err));
+    ATL_TRY(config_pki_create_key(&cluster_task->node_files, &csr, err));
+    ATL_TRY(config_pki_sign(&cluster_task->node_files, &config_pki_current, csr.data, &subject, &cert, err));
+    ATL_TRY(config_node_files_write(&cluster_task->node_files, "etcd/node.pem", &cert, err));
+    ATL_TRY(config_secrets_authkey(&authkey, err));
     return config_cluster_task_write(
         cluster_task, &(const struct config_cluster_task_texts){.corosync = conf, .authkey = &authkey}, err);
 }
 
 static enum atl_code start_daemons(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
-    enum atl_code code = config_daemon_set(&cluster_task->node_files, "etcd", CONFIG_DAEMON_UP, err);
-    if (code == ATL_OK)
-        code = config_daemon_set(&cluster_task->node_files, "corosync", CONFIG_DAEMON_UP, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_daemon_set(&cluster_task->node_files, "etcd", CONFIG_DAEMON_UP, err));
+    ATL_TRY(config_daemon_set(&cluster_task->node_files, "corosync", CONFIG_DAEMON_UP, err));
     atl_task_progress(cluster_task->task, 0.4, "starting etcd");
     if (config_cluster_task_wait_etcd(cluster_task, ETCD_TIMEOUT) != CONFIG_ETCD_SERVING)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "etcd did not start; see its log");
@@ -215,13 +199,11 @@ static enum atl_code create_steps(struct config_cluster_task *cluster_task, stru
         .id = spec->nodeid,
         .votes = spec->has_votes ? spec->votes : UINT32_MAX,
         .links = {cluster_task->address, spec->n_link > 1 ? spec->link[1] : NULL}};
-    enum atl_code code = config_corosync_add(&conf, &node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_corosync_add(&conf, &node, err));
     atl_task_progress(cluster_task->task, 0.1, "creating keys and certificates");
     atl_task_log(cluster_task->task, "cluster '%s', node '%s' at %s", spec->cluster, spec->node,
                  cluster_task->address);
-    code = create_files(cluster_task, &conf, err);
+    enum atl_code code = create_files(cluster_task, &conf, err);
     config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_FILES);
     if (code == ATL_OK)
         code = start_daemons(cluster_task, err);
@@ -238,23 +220,19 @@ static enum atl_code create_steps(struct config_cluster_task *cluster_task, stru
 static enum atl_code require_non_member(const struct config_cluster_task *cluster_task, struct atl_error *err)
 {
     struct config_cluster_conf conf;
-    enum atl_code code = config_node_files_conf(&cluster_task->node_files, &conf, err);
-    if (code == ATL_OK && conf.state == CONFIG_MEMBER)
-        code = atl_fail(err, ATL_E_STATE, NULL, "this node is already in cluster '%s'", conf.cluster);
-    return code;
+    ATL_TRY(config_node_files_conf(&cluster_task->node_files, &conf, err));
+    if (conf.state == CONFIG_MEMBER)
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is already in cluster '%s'", conf.cluster);
+    return ATL_OK;
 }
 
 static enum atl_code create_cluster(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
-    enum atl_code code = require_non_member(cluster_task, err);
-    if (code == ATL_OK)
-        code = config_cluster_task_address(cluster_task, NULL, err);
-    if (code == ATL_OK)
-        code = config_node_files_leave(&cluster_task->node_files, "", err); /* clean up earlier attempts */
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require_non_member(cluster_task, err));
+    ATL_TRY(config_cluster_task_address(cluster_task, NULL, err));
+    ATL_TRY(config_node_files_leave(&cluster_task->node_files, "", err)); /* clean up earlier attempts */
     config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_WIPED);
-    code = create_steps(cluster_task, err);
+    enum atl_code code = create_steps(cluster_task, err);
     struct config_cluster_conf conf;
     if (code == ATL_OK) {
         config_cluster_task_wait_quorum(cluster_task);
@@ -304,8 +282,8 @@ static enum atl_code run_task(struct atl_task *task, const uint8_t *spec, size_t
 
 static enum atl_code join_cluster(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
-    enum atl_code code = require_non_member(cluster_task, err);
-    return code == ATL_OK ? config_cluster_task_join(cluster_task, err) : code;
+    ATL_TRY(require_non_member(cluster_task, err));
+    return config_cluster_task_join(cluster_task, err);
 }
 
 static enum atl_code task_create(struct atl_task *task, const uint8_t *spec, size_t size,

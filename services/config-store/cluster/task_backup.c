@@ -25,13 +25,12 @@ enum { TRIES_MAX = 5 };
 static enum atl_code load_page(struct config_tree *tree, const Atoll__Store__V1__ListReply *page,
                                struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < page->n_file && code == ATL_OK; i++) {
+    for (size_t i = 0; i < page->n_file; i++) {
         const Atoll__Store__V1__File *file = page->file[i];
         const void *bytes = file->content.data != NULL ? (const void *)file->content.data : "";
-        code = config_tree_load(tree, file->path, bytes, file->content.len, file->revision->number, err);
+        ATL_TRY(config_tree_load(tree, file->path, bytes, file->content.len, file->revision->number, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Sets *ret_whole to false if the tree changed between two pages. */
@@ -43,19 +42,15 @@ static enum atl_code list_once(struct config_cluster_task *cluster_task, struct 
     *ret_whole = true;
     for (bool more = true, first = true; more; first = false) {
         const ProtobufCMessage *answer = NULL;
-        enum atl_code code = atl_task_call(cluster_task->task, &atl_rpc_store_v1_Store_List, &list.base,
-                                           PAGE_DEADLINE, &arena, &answer, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_call(cluster_task->task, &atl_rpc_store_v1_Store_List, &list.base, PAGE_DEADLINE,
+                              &arena, &answer, err));
         const Atoll__Store__V1__ListReply *page = (const void *)answer;
         if (first)
             config_tree_init(tree, page->revision->epoch);
         *ret_whole = *ret_whole && (first || tree->number == page->revision->number) &&
                      tree->epoch == page->revision->epoch;
         tree->number = page->revision->number;
-        code = load_page(tree, page, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(load_page(tree, page, err));
         more = page->has_more && page->more && page->n_file > 0;
         if (more)
             list.after = page->file[page->n_file - 1]->path;
@@ -67,14 +62,11 @@ static enum atl_code list_tree(struct config_cluster_task *cluster_task, struct 
                                struct atl_error *err)
 {
     bool whole = false;
-    enum atl_code code = ATL_OK;
-    for (int tries = 0; tries < TRIES_MAX && !whole && code == ATL_OK; tries++) {
+    for (int tries = 0; tries < TRIES_MAX && !whole; tries++) {
         config_tree_done(tree);
-        code = list_once(cluster_task, tree, &whole, err);
+        ATL_TRY(list_once(cluster_task, tree, &whole, err));
     }
-    return code != ATL_OK || whole
-               ? code
-               : atl_fail(err, ATL_E_CONFLICT, NULL, "the tree changed during every attempt");
+    return whole ? ATL_OK : atl_fail(err, ATL_E_CONFLICT, NULL, "the tree changed during every attempt");
 }
 
 /* --- backup --- */
@@ -82,15 +74,14 @@ static enum atl_code list_tree(struct config_cluster_task *cluster_task, struct 
 static enum atl_code copy_covered_files(const struct config_tree *tree, struct config_tree *ret_covered,
                                         struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     config_tree_init(ret_covered, tree->epoch);
     ret_covered->number = tree->number;
-    for (size_t i = 0; i < tree->count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < tree->count; i++) {
         const struct config_file *file = tree->files[i];
         if (config_backup_covers(file->path))
-            code = config_tree_load(ret_covered, file->path, file->bytes, file->size, file->number, err);
+            ATL_TRY(config_tree_load(ret_covered, file->path, file->bytes, file->size, file->number, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code config_cluster_task_backup(struct config_cluster_task *cluster_task, struct atl_error *err)
@@ -126,11 +117,8 @@ struct restore_op {
 static enum atl_code write_merged_tree(struct restore_op *restore_op, struct atl_error *err)
 {
     config_tree_done(&restore_op->merged);
-    enum atl_code code = list_tree(restore_op->cluster_task, &restore_op->now, err);
-    if (code == ATL_OK)
-        code = config_backup_merge(&restore_op->saved, &restore_op->now, &restore_op->merged, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_tree(restore_op->cluster_task, &restore_op->now, err));
+    ATL_TRY(config_backup_merge(&restore_op->saved, &restore_op->now, &restore_op->merged, err));
     return config_tree_file_write(&restore_op->cluster_task->node_files, CONFIG_RESTORE_FILE ".new",
                                   &restore_op->merged, err);
 }
@@ -163,16 +151,12 @@ static enum atl_code move_once(struct restore_op *restore_op, const struct confi
         .key_file = config_node_files_path(&cluster_task->node_files, "etcd/node.key", &cluster_task->arena),
         .seal_key =
             config_node_files_path(&cluster_task->node_files, CONFIG_SEAL_FILE, &cluster_task->arena)};
-    enum atl_code code = write_merged_tree(restore_op, err);
-    if (code == ATL_OK)
-        code = config_backend_choose(&choice, atl_task_loop(cluster_task->task), &chosen, err);
-    if (code == ATL_OK)
-        code = config_backend_sqlite.open(
-            &(const struct config_backend_options){.state_dir = cluster_task->node_files.dir,
-                                                   .name = CONFIG_RESTORE_FILE ".new"},
-            &sqlite, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(write_merged_tree(restore_op, err));
+    ATL_TRY(config_backend_choose(&choice, atl_task_loop(cluster_task->task), &chosen, err));
+    ATL_TRY(config_backend_sqlite.open(
+        &(const struct config_backend_options){.state_dir = cluster_task->node_files.dir,
+                                               .name = CONFIG_RESTORE_FILE ".new"},
+        &sqlite, err));
     const struct config_move_options move = {.to = &chosen.options,
                                              .driver = &config_backend_sqlite,
                                              .backend = sqlite,
@@ -180,7 +164,7 @@ static enum atl_code move_once(struct restore_op *restore_op, const struct confi
                                              .timeout = MOVE_TIMEOUT,
                                              .step = on_step,
                                              .user = restore_op};
-    code = config_etcd_move(&move, &epoch, err);
+    enum atl_code code = config_etcd_move(&move, &epoch, err);
     config_backend_sqlite.close(sqlite);
     return code;
 }
@@ -202,11 +186,10 @@ static enum atl_code restore_cluster(struct restore_op *restore_op, const struct
 static enum atl_code restore_alone(struct restore_op *restore_op, struct atl_error *err)
 {
     struct config_cluster_task *cluster_task = restore_op->cluster_task;
-    enum atl_code code = write_merged_tree(restore_op, err);
-    if (code == ATL_OK)
-        code = config_node_files_rename(&cluster_task->node_files, CONFIG_RESTORE_FILE ".new",
-                                        CONFIG_RESTORE_FILE, err);
-    return code == ATL_OK ? config_cluster_task_reset(cluster_task, err) : code;
+    ATL_TRY(write_merged_tree(restore_op, err));
+    ATL_TRY(config_node_files_rename(&cluster_task->node_files, CONFIG_RESTORE_FILE ".new",
+                                     CONFIG_RESTORE_FILE, err));
+    return config_cluster_task_reset(cluster_task, err);
 }
 
 enum atl_code config_cluster_task_restore(struct config_cluster_task *cluster_task, struct atl_error *err)

@@ -12,9 +12,7 @@ static enum atl_code write_tree(const struct config_node_files *node_files, cons
 {
     void *file = NULL;
     const struct config_backend_options options = {.state_dir = node_files->dir, .name = name};
-    enum atl_code code = config_backend_sqlite.open(&options, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_backend_sqlite.open(&options, &file, err));
     struct config_backend_change *changes = atl_alloc0((tree->count + 1) * sizeof *changes);
     for (size_t i = 0; i < tree->count; i++)
         changes[i] = (struct config_backend_change){.path = tree->files[i]->path,
@@ -23,7 +21,7 @@ static enum atl_code write_tree(const struct config_node_files *node_files, cons
                                                     .number = tree->files[i]->number};
     const struct config_backend_commit commit = {
         .changes = changes, .change_count = tree->count, .number = tree->number, .epoch = tree->epoch};
-    code = config_backend_sqlite.commit(file, &commit, err);
+    enum atl_code code = config_backend_sqlite.commit(file, &commit, err);
     if (code == ATL_OK)
         code = config_sqlite_checkpoint(file, err);
     config_backend_sqlite.close(file);
@@ -68,11 +66,9 @@ enum atl_code config_tree_file_read(const struct config_node_files *node_files, 
     if (access(config_node_files_path(node_files, name, &arena), R_OK) !=
         0) /* opening would create the file */
         return atl_fail(err, ATL_E_ABSENT, "file", "cannot find '%s/%s'", node_files->dir, name);
-    enum atl_code code = config_backend_sqlite.open(
-        &(const struct config_backend_options){.state_dir = node_files->dir, .name = name}, &file, err);
-    if (code != ATL_OK)
-        return code;
-    code = config_backend_sqlite.load(file, &sink, err);
+    ATL_TRY(config_backend_sqlite.open(
+        &(const struct config_backend_options){.state_dir = node_files->dir, .name = name}, &file, err));
+    enum atl_code code = config_backend_sqlite.load(file, &sink, err);
     config_backend_sqlite.close(file);
     if (code == ATL_OK && tree->number == 0) /* SQLite opens an empty file as an empty database */
         return atl_fail(err, ATL_E_INVALID, "file",

@@ -90,10 +90,9 @@ static enum atl_code start_etcd(struct config_voter *voter, const char *members,
                                            .cluster = cluster->conf.cluster,
                                            .members = members};
     config_etcd_yml_write(&etcd, &yml);
-    enum atl_code code = config_node_files_empty(&cluster->node_files, "etcd/data", err);
-    if (code == ATL_OK)
-        code = config_node_files_write(&cluster->node_files, CONFIG_ETCD_YML, &yml, err);
-    return code == ATL_OK ? config_daemon_set(&cluster->node_files, "etcd", CONFIG_DAEMON_UP, err) : code;
+    ATL_TRY(config_node_files_empty(&cluster->node_files, "etcd/data", err));
+    ATL_TRY(config_node_files_write(&cluster->node_files, CONFIG_ETCD_YML, &yml, err));
+    return config_daemon_set(&cluster->node_files, "etcd", CONFIG_DAEMON_UP, err);
 }
 
 static void on_added(const struct atl_etcd_answer *answer, void *user)

@@ -136,11 +136,8 @@ enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, 
 {
     struct call call = {.arena = arena};
     const struct atl_process_options options = options_for(input, timeout, arena);
-    enum atl_code code = config_realm_check_complete(input->realm, err);
-    if (code == ATL_OK)
-        code = atl_process_wait(&options, read_reply, &call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_realm_check_complete(input->realm, err));
+    ATL_TRY(atl_process_wait(&options, read_reply, &call, err));
     if (call.reply == NULL)
         return atl_fail(err, call.error.code, call.error.field, "%s", call.error.text);
     *ret_reply = call.reply;

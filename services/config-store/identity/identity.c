@@ -133,9 +133,7 @@ enum atl_code config_identity_new_keys(struct atl_arena *arena, struct config_op
     char *private_pem = NULL;
     char *public_pem = NULL;
     uint8_t *csrf = atl_arena_alloc(arena, ATL_CSRF_KEY_SIZE);
-    enum atl_code code = generate_ticket_key(arena, &private_pem, &public_pem, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(generate_ticket_key(arena, &private_pem, &public_pem, err));
     atl_assert(private_pem != NULL);
     atl_assert(public_pem != NULL);
     atl_random_bytes_or_abort(csrf, ATL_CSRF_KEY_SIZE);
@@ -155,9 +153,7 @@ static enum atl_code create_missing_files(struct config_identity *identity, stru
     char *private_pem = NULL;
     char *public_pem = NULL;
     if (config_tree_get(tree, CONFIG_TICKET_KEY) == NULL) {
-        enum atl_code code = generate_ticket_key(&arena, &private_pem, &public_pem, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(generate_ticket_key(&arena, &private_pem, &public_pem, err));
         atl_assert(private_pem != NULL);
         atl_assert(public_pem != NULL);
         add_put(&txn, ops, CONFIG_TICKET_KEY, private_pem, strlen(private_pem));

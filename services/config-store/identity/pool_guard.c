@@ -48,10 +48,10 @@ enum atl_code config_pool_guard_txn(struct config_service *config,
         return ATL_OK;
     const struct config_pools pools = current_pools(config, arena);
     bool grows = false;
-    enum atl_code code = config_pools_check(&pools, changes, count, &grows, err);
-    if (code == ATL_OK && grows)
+    ATL_TRY(config_pools_check(&pools, changes, count, &grows, err));
+    if (grows)
         ops[txn->op_count++] = growth_marker(config, arena);
-    return code;
+    return ATL_OK;
 }
 
 /* A volume grows before its guest's file says so. Until then, nothing else may take the room. */

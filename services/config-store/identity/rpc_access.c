@@ -92,21 +92,19 @@ static enum atl_code resolve_subject(struct config_service *config, struct atl_r
                                      const char *userid, struct atl_subject *subject, struct atl_error *err)
 {
     const struct atl_principal *principal = atl_request_principal(request);
-    enum atl_code code = atl_authorizer_subject(config->authorizer, principal, subject, err);
-    if (code != ATL_OK || userid == NULL)
-        return code;
+    ATL_TRY(atl_authorizer_subject(config->authorizer, principal, subject, err));
+    if (userid == NULL)
+        return ATL_OK;
     const char *own = subject->token != NULL ? subject->token : subject->user;
     size_t length = strlen(own); /* users may also query their own tokens */
-    if (strncmp(userid, own, length) != 0 || (userid[length] != '\0' && userid[length] != '!')) {
-        code = atl_subject_need(subject, "/access", (const char *const[]){"Sys.Audit", NULL}, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (strncmp(userid, own, length) != 0 || (userid[length] != '\0' && userid[length] != '!'))
+        ATL_TRY(atl_subject_need(subject, "/access", (const char *const[]){"Sys.Audit", NULL}, err));
     struct atl_arena *arena = atl_request_arena(request);
     const char *mark = strchr(userid, '!');
     const char *user = mark != NULL ? atl_arena_strndup(arena, userid, (size_t)(mark - userid)) : userid;
-    code = atl_subject_init(subject, atl_authorizer_acl(config->authorizer), user,
-                            mark != NULL ? mark + 1 : NULL, atl_clock_wall_seconds(), arena, err);
+    enum atl_code code =
+        atl_subject_init(subject, atl_authorizer_acl(config->authorizer), user,
+                         mark != NULL ? mark + 1 : NULL, atl_clock_wall_seconds(), arena, err);
     if (code == ATL_E_UNAUTHENTICATED) /* the parameter is wrong, not the caller's login */
         return atl_fail(err, ATL_E_INVALID, "userid", "'%s' does not exist, is disabled or has expired",
                         userid);
@@ -205,25 +203,26 @@ static enum atl_code change_one(struct rule_change *change, enum atl_subject_kin
                                 struct atl_error *err)
 {
     struct atl_acl *acl = change->acl;
-    enum atl_code code = change->remove ? ATL_OK : check_subject(acl, kind, name, err);
-    for (size_t i = 0; i < change->roles.count && code == ATL_OK; i++) {
+    if (!change->remove)
+        ATL_TRY(check_subject(acl, kind, name, err));
+    for (size_t i = 0; i < change->roles.count; i++) {
         const char *role = change->roles.items[i];
         const struct atl_rule rule = {.path = change->path,
                                       .subject = name,
                                       .role = role,
                                       .kind = kind,
                                       .propagate = change->propagate};
-        code = config_rights_check_rule(&change->caller, &rule, err);
-        if (code != ATL_OK || (change->remove && atl_acl_remove_rule(acl, &rule)))
+        ATL_TRY(config_rights_check_rule(&change->caller, &rule, err));
+        if (change->remove && atl_acl_remove_rule(acl, &rule))
             continue;
         if (config_name_has_dots(rule.path))
-            code = atl_fail(err, ATL_E_INVALID, "path", "invalid ACL path '%s'", rule.path);
+            return atl_fail(err, ATL_E_INVALID, "path", "invalid ACL path '%s'", rule.path);
         else if (atl_builtin_role(role) == NULL && atl_acl_role(acl, role) == NULL)
-            code = atl_fail(err, ATL_E_INVALID, "roles", "no such role '%s'", role);
+            return atl_fail(err, ATL_E_INVALID, "roles", "no such role '%s'", role);
         else if (!change->remove)
             atl_acl_add_rule(acl, &rule);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code change_list(struct rule_change *change, enum atl_subject_kind kind, const char *names,
@@ -233,10 +232,9 @@ static enum atl_code change_list(struct rule_change *change, enum atl_subject_ki
     if (list.count * change->roles.count > RULES_AT_ONCE_MAX)
         return atl_fail(err, ATL_E_INVALID, "roles",
                         "one call may change at most %d pairs of subject and role", RULES_AT_ONCE_MAX);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < list.count && code == ATL_OK; i++)
-        code = change_one(change, kind, list.items[i], err);
-    return code;
+    for (size_t i = 0; i < list.count; i++)
+        ATL_TRY(change_one(change, kind, list.items[i], err));
+    return ATL_OK;
 }
 
 static bool change_rules(struct config_edit *edit, const void *user)

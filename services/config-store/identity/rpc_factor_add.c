@@ -37,9 +37,7 @@ static const char *challenge_purpose(const struct add_op *op)
 static enum atl_code create_key_challenge(const struct add_op *op, struct atl_error *err)
 {
     struct config_ceremony ceremony;
-    enum atl_code code = config_ceremony_load(op->config, &ceremony, op->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_ceremony_load(op->config, &ceremony, op->arena, err));
     const struct config_signer signer = config_identity_signer(op->config->identity, op->arena);
     const char *text = config_signed_create(&signer, challenge_purpose(op), config_new_nonce(op->arena));
     ceremony.challenge = config_base64url(text, strlen(text), op->arena);
@@ -113,15 +111,11 @@ static enum atl_code add_key(struct add_op *op, struct atl_error *err)
 {
     Atoll__Access__V1__HelperRequest call = pb_access_helper_request();
     struct config_ceremony ceremony;
-    enum atl_code code = config_ceremony_load(op->config, &ceremony, op->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_ceremony_load(op->config, &ceremony, op->arena, err));
     ceremony.challenge = read_key_challenge(op);
     if (ceremony.challenge == NULL)
         return atl_fail(err, ATL_E_INVALID, "challenge", "is missing, invalid or expired; ask for a new one");
-    code = config_webauthn_read(&ceremony, op->input->value, NULL, &call.proof, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_webauthn_read(&ceremony, op->input->value, NULL, &call.proof, err));
     pb_access_helper_request_set_job(&call, "key-register");
     config_helper_call(op->config, op->request, &call, on_key_read, op);
     return ATL_OK;
@@ -132,10 +126,7 @@ static enum atl_code add_totp(struct add_op *op, struct atl_error *err)
     uint64_t step = 0;
     if (op->input->totp == NULL)
         return atl_fail(err, ATL_E_INVALID, "totp", "is required with a code");
-    enum atl_code code =
-        config_totp_check(op->input->totp, op->input->value, atl_clock_wall_seconds(), &step, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_totp_check(op->input->totp, op->input->value, atl_clock_wall_seconds(), &step, err));
     op->factor->totp = op->input->totp;
     config_edit_run(op->config, op->request, store_factor, op);
     return ATL_OK;

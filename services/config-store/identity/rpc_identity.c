@@ -46,11 +46,8 @@ static enum atl_code authenticate_ticket(const struct config_service *config,
                                          struct atl_error *err)
 {
     const char *user = NULL;
-    enum atl_code code = config_identity_ticket_user(config->identity, input->ticket, arena, &user, err);
-    if (code == ATL_OK)
-        code = check_user(config, user, NULL, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_identity_ticket_user(config->identity, input->ticket, arena, &user, err));
+    ATL_TRY(check_user(config, user, NULL, arena, err));
     bool write = !input->has_write || input->write;
     if (write && (input->csrf == NULL || !config_identity_csrf_valid(config->identity, input->csrf, user)))
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "Permission denied - invalid csrf token");
@@ -62,9 +59,7 @@ static enum atl_code authenticate_token(const struct config_service *config, con
                                         struct atl_arena *arena, struct atl_token_text *ret_token,
                                         struct atl_error *err)
 {
-    enum atl_code code = atl_token_split(text, arena, ret_token, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_token_split(text, arena, ret_token, err));
     size_t size = 0;
     const char *file = config_text_ahead(config, CONFIG_TOKENS, &size);
     const char *id = atl_arena_format(arena, "%s!%s", ret_token->user, ret_token->id);

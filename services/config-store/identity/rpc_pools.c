@@ -243,9 +243,7 @@ static enum atl_code change_guest(struct update_op *update_op, const char *id, s
 {
     struct atl_acl *acl = update_op->edit->acl;
     struct atl_pool *pool = update_op->pool;
-    enum atl_code code = require_privilege(update_op, "/vms/", id, "VM.Allocate", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require_privilege(update_op, "/vms/", id, "VM.Allocate", err));
     if (update_op->params->remove)
         return remove_from_pool(&pool->guests, id)
                    ? ATL_OK
@@ -255,6 +253,7 @@ static enum atl_code change_guest(struct update_op *update_op, const char *id, s
     if (*end != '\0' || vmid > CONFIG_VMID_MAX ||
         config_tree_guest(config_store_ahead(update_op->config->store), (uint32_t)vmid) == NULL)
         return atl_fail(err, ATL_E_INVALID, "vms", "VM %s does not exist", id);
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < acl->pool_count && code == ATL_OK; i++) {
         struct atl_pool *other = &acl->pools[i];
         if (other == pool || !atl_list_has(&other->guests, id))
@@ -273,9 +272,7 @@ static enum atl_code change_guest(struct update_op *update_op, const char *id, s
 static enum atl_code change_storage(struct update_op *update_op, const char *id, struct atl_error *err)
 {
     struct atl_pool *pool = update_op->pool;
-    enum atl_code code = require_privilege(update_op, "/storage/", id, "Datastore.Allocate", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require_privilege(update_op, "/storage/", id, "Datastore.Allocate", err));
     if (update_op->params->remove)
         return remove_from_pool(&pool->storages, id)
                    ? ATL_OK
@@ -289,10 +286,9 @@ static enum atl_code change_each(struct update_op *update_op, const char *names,
                                  struct atl_error *err)
 {
     struct atl_list ids = atl_list_from_text(names, update_op->edit->acl->arena);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < ids.count && code == ATL_OK; i++)
-        code = fn(update_op, ids.items[i], err);
-    return code;
+    for (size_t i = 0; i < ids.count; i++)
+        ATL_TRY(fn(update_op, ids.items[i], err));
+    return ATL_OK;
 }
 
 static bool change_pool(struct config_edit *edit, const void *params)

@@ -120,13 +120,10 @@ static enum atl_code draft_realm(const struct realm_op *op, struct draft *draft,
     char digest[ATL_DIGEST_SIZE];
     atl_digest(text, size, digest);
     draft->realms = config_realms_read(text, size, atl_request_arena(op->request), NULL);
-    enum atl_code code = atl_digest_check(digest, op->digest, err);
-    if (code == ATL_OK && op->type != NULL)
-        code = config_realms_add(&draft->realms, op->name, op->type, err);
-    if (code == ATL_OK)
-        code = config_realms_change(&draft->realms, op->name, table, op->input, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(digest, op->digest, err));
+    if (op->type != NULL)
+        ATL_TRY(config_realms_add(&draft->realms, op->name, op->type, err));
+    ATL_TRY(config_realms_change(&draft->realms, op->name, table, op->input, err));
     if (op->password != NULL && strpbrk(op->password, "\r\n") != NULL)
         return atl_fail(err, ATL_E_INVALID, "password", "must not contain a line break");
     draft->realm = config_realms_find(&draft->realms, op->name);

@@ -87,13 +87,10 @@ static enum atl_code check_job(const struct config_edit *edit, const Atoll__Acce
     Atoll__Access__V1__SyncWork *work = NULL;
     if (job->realm == NULL || job->settings->schedule == NULL)
         return atl_fail(err, ATL_E_INVALID, job->realm == NULL ? "realm" : "schedule", "is required");
-    enum atl_code code = atl_subject_need(&caller, atl_arena_format(arena, "/access/realm/%s", job->realm),
-                                          (const char *const[]){"Realm.AllocateUser", NULL}, err);
-    if (code == ATL_OK)
-        code = atl_calendar_parse(job->settings->schedule, &calendar, err);
-    return code == ATL_OK
-               ? config_sync_prepare(edit->config, job->realm, job->settings->options, arena, &work, err)
-               : code;
+    ATL_TRY(atl_subject_need(&caller, atl_arena_format(arena, "/access/realm/%s", job->realm),
+                             (const char *const[]){"Realm.AllocateUser", NULL}, err));
+    ATL_TRY(atl_calendar_parse(job->settings->schedule, &calendar, err));
+    return config_sync_prepare(edit->config, job->realm, job->settings->options, arena, &work, err);
 }
 
 static bool finish_jobs(struct config_edit *edit, const struct config_sections *jobs)

@@ -46,9 +46,8 @@ enum atl_code config_task_sync(struct atl_task *task, const uint8_t *spec, size_
     apply.options = work->options;
     apply.listing = listed->listing;
     pb_access_apply_sync_request_set_dry_run(&apply, work->dry_run);
-    code = atl_task_call(task, &atl_rpc_access_v1_Realms_ApplySync, &apply.base, APPLY_DEADLINE, &arena,
-                         &report, err);
-    if (code == ATL_OK)
-        log_report(task, (const void *)report, work->dry_run);
-    return code;
+    ATL_TRY(atl_task_call(task, &atl_rpc_access_v1_Realms_ApplySync, &apply.base, APPLY_DEADLINE, &arena,
+                          &report, err));
+    log_report(task, (const void *)report, work->dry_run);
+    return ATL_OK;
 }

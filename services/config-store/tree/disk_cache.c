@@ -203,10 +203,8 @@ static enum atl_code load_cache(struct config_disk_cache *cache, const char *sta
     const struct config_backend_options options = {.state_dir = state_dir, .name = NAME, .relaxed = true};
     const struct config_backend_sink sink = {
         .user = cache, .revision = load_revision, .file = load_file, .request = load_request};
-    enum atl_code code = config_backend_sqlite.open(&options, &cache->backend, err);
-    if (code != ATL_OK)
-        return code;
-    code = config_backend_sqlite.load(cache->backend, &sink, err);
+    ATL_TRY(config_backend_sqlite.open(&options, &cache->backend, err));
+    enum atl_code code = config_backend_sqlite.load(cache->backend, &sink, err);
     if (code != ATL_OK) {
         config_backend_sqlite.close(cache->backend);
         cache->backend = NULL;

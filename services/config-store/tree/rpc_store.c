@@ -417,9 +417,7 @@ static enum atl_code guard_guests(const struct config_service *config, struct co
                                   struct atl_arena *arena, struct atl_error *err)
 {
     struct config_ha_guarded guarded;
-    enum atl_code code = config_ha_guard(config_store_ahead(config->store), txn, arena, &guarded, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_ha_guard(config_store_ahead(config->store), txn, arena, &guarded, err));
     txn->compares = guarded.compares;
     txn->compare_count = guarded.count;
     return ATL_OK;
@@ -457,12 +455,11 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
         return code;
     bool *frees_id = atl_arena_array(arena, bool, txn->op_count + 1);
     find_freed_ids(config_store_ahead(config->store), is_mount, txn, ops, arena, frees_id);
-    code = update_guest_acl(config, frees_id, message, txn, ops, arena, err);
-    if (code == ATL_OK)
-        code = remove_firewalls(config, frees_id, message, txn, ops, arena, err);
-    if (code == ATL_OK && is_sdn)
-        code = forget_sdn_objects(config, txn, ops, arena, err);
-    return code == ATL_OK ? update_replicas(config, message, txn, ops, arena, err) : code;
+    ATL_TRY(update_guest_acl(config, frees_id, message, txn, ops, arena, err));
+    ATL_TRY(remove_firewalls(config, frees_id, message, txn, ops, arena, err));
+    if (is_sdn)
+        ATL_TRY(forget_sdn_objects(config, txn, ops, arena, err));
+    return update_replicas(config, message, txn, ops, arena, err);
 }
 
 struct write_op { /* lives as long as the request */

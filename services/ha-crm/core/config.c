@@ -234,10 +234,7 @@ enum atl_code crm_config_set(struct crm_config *config, const char *id, const st
     if (message == NULL)
         return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s%s '%s'",
                         config->file == CRM_RULES ? "ha " : "", files[config->file].noun, id);
-    enum atl_code code =
-        atl_digest_check(config->digest, atl_message_text(table, request, "digest", config->arena), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(config->digest, atl_message_text(table, request, "digest", config->arena), err));
     size_t at = find_section(config, id);
     const struct atl_param head[] = {
         {"type", text_of(config, at, "type")},

@@ -93,11 +93,8 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
         .configs = {sdn_zones_pending(sdn), sdn_zones_running(sdn)}};
     const char *path = sdn_server_kinds[change.file].path;
     (void)errors;
-    enum atl_code code = sdn_files_check_lock(sdn->zones, param_of(request, input, "lock-token"), txn, err);
-    if (code == ATL_OK)
-        code = sdn_servers_edit(sdn_addresses_servers(addresses), &change, atl_request_arena(request), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_files_check_lock(sdn->zones, param_of(request, input, "lock-token"), txn, err));
+    ATL_TRY(sdn_servers_edit(sdn_addresses_servers(addresses), &change, atl_request_arena(request), err));
     const char *secret_path = sdn_server_secret_path(change.file, change.name, &txn->arena);
     (void)sdn_file_compare(sdn->zones, sdn_file_path(SDN_FILES_FOLDER, SDN_ZONES, &txn->arena), txn);
     (void)sdn_file_compare(sdn->zones, sdn_file_path(SDN_RUNNING_FOLDER, SDN_ZONES, &txn->arena), txn);
@@ -151,12 +148,11 @@ enum atl_code sdn_addresses_check_zone(struct sdn_addresses *addresses, struct a
                                        struct atl_error *err)
 {
     static const char *const settings[] = {"ipam", "dns", "reversedns"};
-    enum atl_code code = ATL_OK;
     for (enum sdn_server_file file = 0; file < SDN_SERVER_FILES; file++)
         (void)sdn_file_compare(addresses->sdn->zones, sdn_server_kinds[file].path, txn);
-    for (size_t i = 0; i < ATL_COUNT(settings) && code == ATL_OK; i++)
-        code = check_reference(addresses, request, input, settings[i], err);
-    return code;
+    for (size_t i = 0; i < ATL_COUNT(settings); i++)
+        ATL_TRY(check_reference(addresses, request, input, settings[i], err));
+    return ATL_OK;
 }
 
 void sdn_serve_servers(struct sdn_addresses *addresses)

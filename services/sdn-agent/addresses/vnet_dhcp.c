@@ -75,10 +75,9 @@ static enum atl_code serve_vnet(struct round *round, const struct sdn_dnsmasq *d
     bool is_running = at < round->running_count && strcmp(round->running[at].conf, conf) == 0;
     if (at < round->running_count && !is_running)
         sdn_dhcp_stop(sdn->dhcp, vnet);
-    const enum atl_code code = !is_running || sdn->addresses->is_dhcp_outdated
-                                   ? write_hosts(round, dnsmasq, &is_running, err)
-                                   : ATL_OK;
-    return code == ATL_OK && !is_running ? sdn_dhcp_start(sdn->dhcp, vnet, conf, err) : code;
+    if (!is_running || sdn->addresses->is_dhcp_outdated)
+        ATL_TRY(write_hosts(round, dnsmasq, &is_running, err));
+    return !is_running ? sdn_dhcp_start(sdn->dhcp, vnet, conf, err) : ATL_OK;
 }
 
 static void log_failure(struct sdn_addresses *addresses, const struct atl_error *error)

@@ -101,9 +101,9 @@ static enum atl_code run_request(struct sdn_call *call, struct atl_error *err)
         return atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s: %s", errors->items[0].field,
                         errors->items[0].text);
     ATL_CLOSE_AT_EXIT int lock = -1;
-    const enum atl_code code =
-        verb->lock != NULL ? sdn_call_lock(call, verb->lock, LOCK_TIMEOUT, &lock, err) : ATL_OK;
-    return code != ATL_OK ? code : verb->fn(call, input, err);
+    if (verb->lock != NULL)
+        ATL_TRY(sdn_call_lock(call, verb->lock, LOCK_TIMEOUT, &lock, err));
+    return verb->fn(call, input, err);
 }
 
 void sdn_call_serve(struct sdn_call *call)

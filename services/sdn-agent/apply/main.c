@@ -118,9 +118,7 @@ static enum atl_code start(struct atl_program *program, void **ret_self, struct 
     for (size_t i = 0; i < CALLS_MAX; i++)
         listener->slots[i].listener = listener;
     listener->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    const enum atl_code code = sdn_apply_address(program->run_dir, &address, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_apply_address(program->run_dir, &address, err));
     (void)unlink(address.sun_path); /* left by an earlier run */
     const struct passwd *agent = getpwnam("atoll-sdn");
     if (listener->fd < 0 || bind(listener->fd, (const struct sockaddr *)&address, sizeof address) != 0 ||

@@ -32,11 +32,11 @@ static enum atl_code read_text(struct sdn_call *call, const char *path, const ch
 static enum atl_code write_text(const char *path, const char *text, struct atl_error *err)
 {
     const struct passwd *user = getpwnam("frr");
-    enum atl_code code =
-        atl_fs_replace(path, text, strlen(text), &(const struct atl_fs_replace_options){.mode = 0640}, err);
-    if (code == ATL_OK && user != NULL && lchown(path, user->pw_uid, user->pw_gid) < 0)
+    ATL_TRY(
+        atl_fs_replace(path, text, strlen(text), &(const struct atl_fs_replace_options){.mode = 0640}, err));
+    if (user != NULL && lchown(path, user->pw_uid, user->pw_gid) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot give %s to the user frr: %s", path, strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* vtysh prints the line that it rejects to either stream. */
@@ -96,25 +96,19 @@ static enum atl_code install_text(struct sdn_call *call, const char *old, const 
 {
     const char *note = atl_arena_format(call->arena, "%s/frr.unfinished", call->run_folder);
     const char *daemons = NULL;
-    enum atl_code code = read_text(call, DAEMONS_PATH, &daemons, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_text(call, DAEMONS_PATH, &daemons, err));
     const char *enabled = sdn_frr_daemons(daemons, text, call->arena);
     const bool has_new_daemons = strcmp(enabled, daemons) != 0;
     if (!has_new_daemons && strcmp(old, text) == 0 && access(note, F_OK) != 0 && (!is_needed || is_running()))
         return ATL_OK;
-    code = check_text(call, text, err);
-    if (code == ATL_OK)
-        code = atl_fs_replace(note, "", 0, NULL, err);
-    if (code == ATL_OK)
-        code = write_text(CONFIG_PATH, text, err);
-    if (code == ATL_OK && has_new_daemons)
-        code = write_text(DAEMONS_PATH, enabled, err);
-    if (code == ATL_OK)
-        code = start_daemons(has_new_daemons, err);
-    if (code == ATL_OK)
-        (void)unlink(note);
-    return code;
+    ATL_TRY(check_text(call, text, err));
+    ATL_TRY(atl_fs_replace(note, "", 0, NULL, err));
+    ATL_TRY(write_text(CONFIG_PATH, text, err));
+    if (has_new_daemons)
+        ATL_TRY(write_text(DAEMONS_PATH, enabled, err));
+    ATL_TRY(start_daemons(has_new_daemons, err));
+    (void)unlink(note);
+    return ATL_OK;
 }
 
 enum atl_code sdn_verb_routing(struct sdn_call *call, const ProtobufCMessage *input, struct atl_error *err)
@@ -124,22 +118,18 @@ enum atl_code sdn_verb_routing(struct sdn_call *call, const ProtobufCMessage *in
     const char *old = NULL;
     const char *local = NULL;
     const char *text = NULL;
-    enum atl_code code = read_text(call, CONFIG_PATH, &old, err);
-    if (code != ATL_OK ||
-        (!is_needed && (strstr(old, SDN_FRR_MARK) == NULL || access(INIT_SCRIPT, X_OK) != 0)))
-        return code;
+    ATL_TRY(read_text(call, CONFIG_PATH, &old, err));
+    if (!is_needed && (strstr(old, SDN_FRR_MARK) == NULL || access(INIT_SCRIPT, X_OK) != 0))
+        return ATL_OK;
     if (access(INIT_SCRIPT, X_OK) != 0 || access(RELOAD_SCRIPT, X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "controllers and fabrics need FRR; run apt install frr frr-pythontools");
     if (!sdn_frr_may_replace(old))
         return atl_fail(err, ATL_E_STATE, NULL,
                         CONFIG_PATH " has a configuration of its own; move that to " CONFIG_PATH ".local");
-    code = sdn_frr_text(routing, call->arena, &text, err);
-    if (code == ATL_OK)
-        code = read_text(call, CONFIG_PATH ".local", &local, err);
-    return code != ATL_OK
-               ? code
-               : install_text(call, old, atl_arena_format(call->arena, "%s%s", text, local), is_needed, err);
+    ATL_TRY(sdn_frr_text(routing, call->arena, &text, err));
+    ATL_TRY(read_text(call, CONFIG_PATH ".local", &local, err));
+    return install_text(call, old, atl_arena_format(call->arena, "%s%s", text, local), is_needed, err);
 }
 
 static enum atl_code ask(struct sdn_call *call, const char *command, Atoll__Sdn__V1__RoutingAnswer *answer,
@@ -181,9 +171,6 @@ enum atl_code sdn_verb_routing_query(struct sdn_call *call, const ProtobufCMessa
     if (is_zone && query->zone == NULL)
         return atl_fail(err, ATL_E_INVALID, "zone", "the query needs a zone");
     const char *scope = is_zone ? atl_arena_format(call->arena, "vrf vrf_%s", query->zone) : "openfabric";
-    enum atl_code code =
-        ask(call, atl_arena_format(call->arena, "show ip route %s json", scope), answer, err);
-    return code != ATL_OK
-               ? code
-               : ask(call, atl_arena_format(call->arena, "show ipv6 route %s json", scope), answer, err);
+    ATL_TRY(ask(call, atl_arena_format(call->arena, "show ip route %s json", scope), answer, err));
+    return ask(call, atl_arena_format(call->arena, "show ipv6 route %s json", scope), answer, err);
 }

@@ -188,9 +188,8 @@ static enum atl_code create_vlan(void *host, const struct sdn_port_step *step, s
 static enum atl_code create_tag_bridge(void *host, const struct sdn_port_step *step, struct atl_error *err)
 {
     int index = 0;
-    const enum atl_code code =
-        sdn_driver_linux.create_bridge(host, step->name, (uint32_t)step->number, NULL, &index, err);
-    return code == ATL_OK ? mark_link(host, step->name, err) : code;
+    ATL_TRY(sdn_driver_linux.create_bridge(host, step->name, (uint32_t)step->number, NULL, &index, err));
+    return mark_link(host, step->name, err);
 }
 
 static enum atl_code create_pair(void *host, const struct sdn_port_step *step, struct atl_error *err)

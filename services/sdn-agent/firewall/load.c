@@ -183,9 +183,10 @@ static enum atl_code remove_tables(struct sdn *sdn, struct atl_error *err)
 static enum atl_code turn_off(struct sdn_firewall *firewall, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    enum atl_code code = firewall->is_removed ? ATL_OK : remove_tables(firewall->sdn, err);
-    if (code != ATL_OK || firewall->is_removed)
-        return code;
+    if (!firewall->is_removed)
+        ATL_TRY(remove_tables(firewall->sdn, err));
+    if (firewall->is_removed)
+        return ATL_OK;
     (void)unlink(path_of(firewall->sdn, SDN_FW_SAVED_FILE, &arena)); /* it may be missing */
     firewall->is_removed = true;
     firewall->is_loaded = false;

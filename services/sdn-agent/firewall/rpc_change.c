@@ -191,19 +191,15 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
     uint32_t random = 0;
     (void)errors;
     atl_random_bytes_or_abort(&random, sizeof random);
-    enum atl_code code = sdn_fw_request_open(firewall, request, input, &opened, err);
-    if (code == ATL_OK)
-        code = check_named_sets(user, &opened, err);
-    if (code == ATL_OK)
-        code = sdn_fw_edit(&opened, verbs[atl_request_rpc(request)->verb], random, &renaming, err);
-    if (code == ATL_OK && renaming.old_name != NULL)
-        code = update_users(user, &opened, &renaming, txn, err);
+    ATL_TRY(sdn_fw_request_open(firewall, request, input, &opened, err));
+    ATL_TRY(check_named_sets(user, &opened, err));
+    ATL_TRY(sdn_fw_edit(&opened, verbs[atl_request_rpc(request)->verb], random, &renaming, err));
+    if (renaming.old_name != NULL)
+        ATL_TRY(update_users(user, &opened, &renaming, txn, err));
     /* An empty set has matched nobody, and a chain that loses it keeps its last good rules. */
-    if (code == ATL_OK && !renaming.may_be_in_use &&
+    if (!renaming.may_be_in_use &&
         (opened.file->scope == SDN_FW_CLUSTER || opened.file->scope == SDN_FW_NODE))
-        code = check_lockout(firewall, &opened, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(check_lockout(firewall, &opened, err));
     warn_of_empty_set(request, &opened, "source");
     warn_of_empty_set(request, &opened, "dest");
     if (opened.file->scope != SDN_FW_CLUSTER)

@@ -40,9 +40,7 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
     const char *vmid = atl_arena_strndup(query->arena, text, strcspn(text, "/"));
     const char *nic = strchr(text, '/');
     const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, vmid, query->arena);
-    enum atl_code code = require(query, "/vms/", vmid, "VM.Audit", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require(query, "/vms/", vmid, "VM.Audit", err));
     if (guest.file == NULL)
         return atl_fail(err, ATL_E_INVALID, query->field, "guest %s does not exist", vmid);
     const struct sdn_ports ports = sdn_fw_guest_ports(&guest, query->arena);

@@ -141,9 +141,7 @@ static enum atl_code make_answer(struct sdn_fw_request *opened, const struct atl
         *ret_answer = list_sections(opened, rpc->output);
         return ATL_OK;
     }
-    enum atl_code code = sdn_fw_request_section(opened, &section, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_fw_request_section(opened, &section, err));
     if (opened->subject == SDN_FW_OF_OPTIONS) {
         *ret_answer = make_options(opened, section, rpc->output);
     } else if (strstr(rpc->name, ".List") != NULL) {
@@ -152,10 +150,11 @@ static enum atl_code make_answer(struct sdn_fw_request *opened, const struct atl
         for (size_t i = 0; i < count; i++)
             rows[i] = make_entry(opened, section, i);
         *ret_answer = make_list(rpc->output, rows, count, opened->context.arena);
-    } else if ((code = sdn_fw_request_entry(opened, section, &at, err)) == ATL_OK) {
+    } else {
+        ATL_TRY(sdn_fw_request_entry(opened, section, &at, err));
         *ret_answer = make_entry(opened, section, at);
     }
-    return code;
+    return ATL_OK;
 }
 
 void sdn_fw_rpc_read(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -35,11 +35,11 @@ static enum atl_code read_interfaces_file(const char *path, struct atl_arena *ar
                                           struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = read_bytes(path, &bytes, err);
-    if (code != ATL_OK || bytes.length == 0)
-        return code;
+    ATL_TRY(read_bytes(path, &bytes, err));
+    if (bytes.length == 0)
+        return ATL_OK;
     file->warnings.file = atl_arena_strdup(arena, path);
-    code = sdn_interfaces_read(bytes.data, bytes.length, arena, file, NULL);
+    enum atl_code code = sdn_interfaces_read(bytes.data, bytes.length, arena, file, NULL);
     /* One damaged file must not keep all bridges down. Its warning stays, and its intact start is used. */
     return code == ATL_OK ? code : sdn_interfaces_read(bytes.data, strlen(bytes.data), arena, file, err);
 }
@@ -69,8 +69,8 @@ static enum atl_code read_sources(const char *base, size_t first, int depth, str
 enum atl_code sdn_read_interfaces(const char *path, struct atl_arena *arena, struct sdn_file *file,
                                   struct atl_error *err)
 {
-    enum atl_code code = read_interfaces_file(path, arena, file, err);
-    return code != ATL_OK ? code : read_sources(path, 0, 1, arena, file, err);
+    ATL_TRY(read_interfaces_file(path, arena, file, err));
+    return read_sources(path, 0, 1, arena, file, err);
 }
 
 enum atl_code sdn_host_parse(const char *path, const char *text, struct atl_arena *arena,
@@ -80,21 +80,17 @@ enum atl_code sdn_host_parse(const char *path, const char *text, struct atl_aren
     config->path = path;
     config->text = text;
     config->file.warnings.file = path;
-    enum atl_code code = sdn_interfaces_read(text, strlen(text), arena, &config->file, err);
-    if (code == ATL_OK)
-        code = read_sources(path, 0, 1, arena, &config->file, err);
-    if (code == ATL_OK)
-        *ret_config = config;
-    return code;
+    ATL_TRY(sdn_interfaces_read(text, strlen(text), arena, &config->file, err));
+    ATL_TRY(read_sources(path, 0, 1, arena, &config->file, err));
+    *ret_config = config;
+    return ATL_OK;
 }
 
 enum atl_code sdn_host_load(const char *path, struct atl_arena *arena, struct sdn_host_config **ret_config,
                             struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    const enum atl_code code = read_bytes(path, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_bytes(path, &bytes, err));
     struct atl_warnings warnings = {.arena = arena, .file = path};
     const char *text = atl_text_decode(bytes.data, bytes.length, arena, &warnings);
     if (text == NULL)

@@ -138,8 +138,8 @@ static enum atl_code load_both(const struct sdn *sdn, struct atl_arena *arena,
     const char *staged = sdn_host_find_staged(sdn->options->interfaces, arena);
     if (staged == NULL)
         return ATL_OK;
-    const enum atl_code code = sdn_host_load(sdn->options->interfaces, arena, ret_live, err);
-    return code != ATL_OK ? code : sdn_host_load(staged, arena, ret_staged, err);
+    ATL_TRY(sdn_host_load(sdn->options->interfaces, arena, ret_live, err));
+    return sdn_host_load(staged, arena, ret_staged, err);
 }
 
 /* A guest may have got the bridge after its removal was staged. The task reports a faulty file. */
@@ -148,15 +148,15 @@ static enum atl_code check_removed_bridges(const struct sdn *sdn, struct atl_are
 {
     struct sdn_host_config *live = NULL;
     struct sdn_host_config *staged = NULL;
-    enum atl_code code = load_both(sdn, arena, &live, &staged, err);
+    ATL_TRY(load_both(sdn, arena, &live, &staged, err));
     if (staged == NULL || staged->file.fault != NULL)
-        return code;
-    for (size_t i = 0; i < live->file.count && code == ATL_OK; i++) {
+        return ATL_OK;
+    for (size_t i = 0; i < live->file.count; i++) {
         const char *name = live->file.ifaces[i].name;
         if (sdn_host_find(&staged->file, name) == NULL)
-            code = require_unused(sdn, name, arena, err);
+            ATL_TRY(require_unused(sdn, name, arena, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 char *sdn_host_show_changes(const struct sdn *sdn, struct atl_arena *arena)

@@ -35,8 +35,7 @@ enum atl_code sdn_base_rule_refresh(struct sdn_port_keeper *keeper, struct atl_e
                            !record->is_stale && !record->port.link_down, NULL);
     }
     sdn_port_rules_write(&keeper->rules, &commands);
-    const enum atl_code code = sdn_base_rule_commit(keeper, &commands, err);
-    if (code == ATL_OK)
-        atl_log(ATL_INFO, "network-step", "loading the nftables tables 'atoll_ports' for guests' ports");
-    return code;
+    ATL_TRY(sdn_base_rule_commit(keeper, &commands, err));
+    atl_log(ATL_INFO, "network-step", "loading the nftables tables 'atoll_ports' for guests' ports");
+    return ATL_OK;
 }

@@ -88,9 +88,7 @@ static enum atl_code put_name(struct sdn_port_keeper *keeper, enum sdn_port_set 
                               bool is_member, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
-    const enum atl_code code = sdn_base_rule_refresh(keeper, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_base_rule_refresh(keeper, err));
     sdn_port_rules_put(&keeper->rules, SDN_SET_GUESTS, name, true, &commands);
     sdn_port_rules_put(&keeper->rules, set, name, is_member, &commands);
     return sdn_base_rule_commit(keeper, &commands, err);
@@ -158,11 +156,8 @@ static enum atl_code plan_port(struct sdn_port_op *op, struct atl_error *err)
     struct sdn_links links;
     if (plugged != NULL && op->job == SDN_JOB_REPAIR)
         *port = sdn_port_copy(&plugged->record.port, &op->arena);
-    enum atl_code code = put_name(op->keeper, SDN_SET_GUESTS, port->name, true, err);
-    if (code == ATL_OK)
-        code = read_links(op, &links, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(put_name(op->keeper, SDN_SET_GUESTS, port->name, true, err));
+    ATL_TRY(read_links(op, &links, err));
     struct sdn_port_facts facts = sdn_port_facts_read(op->keeper, port, plugged, &links);
     if (op->request != NULL) /* a fault in the configuration must not disconnect running guests */
         facts.vnet.fault = sdn_zones_vnet_fault(op->keeper->sdn, port->bridge, &op->arena);
@@ -175,10 +170,9 @@ static enum atl_code plan_port(struct sdn_port_op *op, struct atl_error *err)
             sdn_port_plan_unplug(&facts, &op->arena, &op->plan);
         return ATL_OK;
     }
-    code = sdn_port_plan_plug(port, &facts, &op->arena, &op->plan, err);
-    if (code == ATL_OK)
-        code = sdn_firewall_put_port(op->keeper->sdn->firewall, port, err);
-    return code == ATL_OK ? record_beginning(op, facts.record, err) : code;
+    ATL_TRY(sdn_port_plan_plug(port, &facts, &op->arena, &op->plan, err));
+    ATL_TRY(sdn_firewall_put_port(op->keeper->sdn->firewall, port, err));
+    return record_beginning(op, facts.record, err);
 }
 
 static enum atl_code finish_port(struct sdn_port_op *op, struct atl_error *err)
@@ -187,11 +181,8 @@ static enum atl_code finish_port(struct sdn_port_op *op, struct atl_error *err)
         sdn_port_records_remove(op->keeper, current_port(op)->name);
         sdn_firewall_drop_port(op->keeper->sdn->firewall, current_port(op)->name);
     }
-    if (op->job == SDN_JOB_PLUG || op->job == SDN_JOB_REPAIR) {
-        const enum atl_code code = sdn_port_records_put(op->keeper, &op->plan.record, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (op->job == SDN_JOB_PLUG || op->job == SDN_JOB_REPAIR)
+        ATL_TRY(sdn_port_records_put(op->keeper, &op->plan.record, err));
     op->port_at++;
     op->plan = (struct sdn_port_plan){0};
     op->step_at = 0;

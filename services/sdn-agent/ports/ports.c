@@ -136,11 +136,10 @@ static enum atl_code remove_leftovers(const struct sdn *sdn, const struct sdn_li
                                       struct atl_arena *arena, struct atl_error *err)
 {
     struct sdn_port_plan plan = {0};
-    enum atl_code code = ATL_OK;
     sdn_port_plan_leftovers(links, arena, &plan);
-    for (size_t i = 0; code == ATL_OK && i < plan.count; i++)
-        code = sdn_linux_run_port_step(sdn->host, &plan.steps[i], NULL, err);
-    return code;
+    for (size_t i = 0; i < plan.count; i++)
+        ATL_TRY(sdn_linux_run_port_step(sdn->host, &plan.steps[i], NULL, err));
+    return ATL_OK;
 }
 
 static bool uses_filters(const struct sdn_port_keeper *keeper)
@@ -155,15 +154,11 @@ static enum atl_code repair_all(struct sdn_port_keeper *keeper, const struct sdn
                                 struct sdn_links *links, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    enum atl_code code = sdn_base_rule_refresh(keeper, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_base_rule_refresh(keeper, err));
     unplug_vanished(keeper, links);
-    code = cover_ports(keeper, configured, links, err);
-    if (code == ATL_OK && uses_filters(keeper))
-        code = sdn_linux_read_vlans(keeper->sdn->host, links, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(cover_ports(keeper, configured, links, err));
+    if (uses_filters(keeper))
+        ATL_TRY(sdn_linux_read_vlans(keeper->sdn->host, links, err));
     /* After a change, `links` is out of date. The kernel's event causes another round. */
     if (!repair_plugged(keeper, links, &arena) || keeper->op_count > 0)
         return ATL_OK;
@@ -192,8 +187,7 @@ enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err)
     while (keeper.plugged != NULL)
         sdn_port_records_remove(&keeper, keeper.plugged->record.port.name);
     sdn_port_rules_write(NULL, &commands);
-    enum atl_code code = sdn_nft_run(sdn->host, commands.data, NULL, err);
-    if (code == ATL_OK)
-        code = sdn->driver->observe(sdn->host, &arena, &state, err);
-    return code == ATL_OK ? remove_leftovers(sdn, &state.links, &arena, err) : code;
+    ATL_TRY(sdn_nft_run(sdn->host, commands.data, NULL, err));
+    ATL_TRY(sdn->driver->observe(sdn->host, &arena, &state, err));
+    return remove_leftovers(sdn, &state.links, &arena, err);
 }

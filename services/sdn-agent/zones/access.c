@@ -92,9 +92,7 @@ enum atl_code sdn_check_gateway(struct sdn *sdn, const struct sdn_config *change
     struct sdn_network kernel = {0};
     if (!is_routed_here(sdn, changed, id) || is_routed_here(sdn, sdn_zones_pending(sdn), id))
         return ATL_OK;
-    const enum atl_code code = sdn_read_kernel(&arena, &kernel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_read_kernel(&arena, &kernel, err));
     struct sdn_site site = sdn_read_site(sdn, false, &arena);
     site.kernel = &kernel;
     const struct sdn_used_networks used = sdn_used_networks_list(changed, &site, &arena);

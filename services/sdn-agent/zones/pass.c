@@ -38,8 +38,8 @@ struct sdn_site sdn_read_site(const struct sdn *sdn, bool needs_guests, struct a
 enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel, struct atl_error *err)
 {
     SDN_DEVICES_AT_EXIT struct sdn_devices *devices = NULL;
-    enum atl_code code = sdn_devices_open(&devices, err);
-    return code != ATL_OK ? code : sdn_devices_read(devices, arena, ret_kernel, err);
+    ATL_TRY(sdn_devices_open(&devices, err));
+    return sdn_devices_read(devices, arena, ret_kernel, err);
 }
 
 static struct sdn_purpose purpose_of(const struct sdn_pass *pass, const struct sdn_change *change)
@@ -90,15 +90,13 @@ static void run_changes(struct sdn_pass *pass, struct sdn_devices *devices, cons
 static enum atl_code run_rounds(struct sdn_pass *pass, struct atl_error *err)
 {
     SDN_DEVICES_AT_EXIT struct sdn_devices *devices = NULL;
-    enum atl_code code = sdn_devices_open(&devices, err);
-    for (int round = 0; round < ROUNDS_MAX && code == ATL_OK; round++) {
+    ATL_TRY(sdn_devices_open(&devices, err));
+    for (int round = 0; round < ROUNDS_MAX; round++) {
         const bool borrows = round == 0 && pass->base != NULL;
         if (borrows)
             pass->kernel = pass->base->kernel;
         else
-            code = sdn_devices_read(devices, &pass->arena, &pass->kernel, err);
-        if (code != ATL_OK)
-            return code;
+            ATL_TRY(sdn_devices_read(devices, &pass->arena, &pass->kernel, err));
         pass->site.kernel = &pass->kernel;
         pass->wanted = sdn_compile(&pass->snapshot->config, &pass->site, &pass->arena);
         const struct sdn_changes changes =
@@ -112,11 +110,9 @@ static enum atl_code run_rounds(struct sdn_pass *pass, struct atl_error *err)
             continue;
         if (!changes.only_removes)
             return ATL_OK;
-        code = sdn_devices_sweep(devices, err);
+        ATL_TRY(sdn_devices_sweep(devices, err));
     }
-    return code != ATL_OK
-               ? code
-               : atl_fail(err, ATL_E_STATE, NULL, "another program keeps changing the links of the zones");
+    return atl_fail(err, ATL_E_STATE, NULL, "another program keeps changing the links of the zones");
 }
 
 void sdn_pass_run(struct sdn_pass *pass)
@@ -147,24 +143,24 @@ enum atl_code sdn_zones_teardown(const struct sdn *sdn, struct atl_error *err)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     SDN_DEVICES_AT_EXIT struct sdn_devices *devices = NULL;
     struct sdn_network kernel = {0};
-    enum atl_code code = sdn_devices_open(&devices, err);
-    if (code == ATL_OK)
-        code = sdn_devices_read(devices, &arena, &kernel, err);
-    for (size_t i = 0; i < kernel.address_count && code == ATL_OK; i++)
+    ATL_TRY(sdn_devices_open(&devices, err));
+    ATL_TRY(sdn_devices_read(devices, &arena, &kernel, err));
+    for (size_t i = 0; i < kernel.address_count; i++)
         if (kernel.addresses[i].is_own)
-            code = sdn_devices_change(
+            ATL_TRY(sdn_devices_change(
                 devices,
-                &(const struct sdn_change){.kind = SDN_REMOVE_ADDRESS, .address = &kernel.addresses[i]}, err);
+                &(const struct sdn_change){.kind = SDN_REMOVE_ADDRESS, .address = &kernel.addresses[i]},
+                err));
     bool has_links = false;
-    for (size_t i = 0; i < kernel.device_count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < kernel.device_count; i++) {
         if (kernel.devices[i].owner == SDN_FOREIGN)
             continue;
         has_links = true;
-        code = sdn_devices_change(
+        ATL_TRY(sdn_devices_change(
             devices, &(const struct sdn_change){.kind = SDN_REMOVE_DEVICE, .device = &kernel.devices[i]},
-            err);
+            err));
     }
-    if (code == ATL_OK && has_links)
-        code = sdn_devices_sweep(devices, err);
-    return code == ATL_OK ? sdn_nft_run(sdn->host, sdn_zone_rules_removal, NULL, err) : code;
+    if (has_links)
+        ATL_TRY(sdn_devices_sweep(devices, err));
+    return sdn_nft_run(sdn->host, sdn_zone_rules_removal, NULL, err);
 }

@@ -70,26 +70,25 @@ static enum atl_code check_removed_vnets(struct sdn *sdn, struct atl_arena *aren
     const struct sdn_config *running = sdn_zones_running(sdn);
     struct sdn_guest_nics nics = {0};
     bool has_nics = false;
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < running->files[SDN_VNETS].count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < running->files[SDN_VNETS].count; i++) {
         const char *name = running->files[SDN_VNETS].items[i].name;
         if (sdn_config_vnet(sdn_zones_pending(sdn), name) != NULL)
             continue;
         if (!has_nics)
             nics = sdn_zones_all_nics(sdn, arena);
         has_nics = true;
-        code = sdn_check_vnet_unused(&nics, name, err);
+        ATL_TRY(sdn_check_vnet_unused(&nics, name, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code use_lock(const struct apply_op *op, const Atoll__Sdn__V1__ApplyRequest *params,
                               struct atl_txn *txn, struct atl_error *err)
 {
-    enum atl_code code = sdn_files_check_lock(op->zones, params->lock_token, txn, err);
-    if (code == ATL_OK && params->lock_token != NULL && (!params->has_release_lock || params->release_lock))
+    ATL_TRY(sdn_files_check_lock(op->zones, params->lock_token, txn, err));
+    if (params->lock_token != NULL && (!params->has_release_lock || params->release_lock))
         atl_txn_delete(txn, SDN_LOCK_PATH);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code make_apply(struct atl_request *request, const ProtobufCMessage *input,
@@ -191,17 +190,14 @@ static enum atl_code edit_network(struct atl_request *request, const ProtobufCMe
     if (atl_request_rpc(request) == &atl_rpc_sdn_v1_Sdn_DestroyNetwork) {
         const char *name = ((const Atoll__Sdn__V1__DestroyNetworkRequest *)input)->name;
         const struct sdn_guest_nics nics = sdn_zones_all_nics(sdn, edit->arena);
-        enum atl_code code = sdn_private_destroy(edit, name, err);
-        return code != ATL_OK ? code : sdn_check_vnet_unused(&nics, name, err);
+        ATL_TRY(sdn_private_destroy(edit, name, err));
+        return sdn_check_vnet_unused(&nics, name, err);
     }
     const Atoll__Sdn__V1__CreateNetworkRequest *params = (const void *)input;
     atl_random_bytes_or_abort(edit->random, sizeof edit->random);
     read_taken(sdn, edit);
-    enum atl_code code = sdn_check_vnet_name(sdn, request, params->name, "name", err);
-    if (code == ATL_OK)
-        code = sdn_private_create(edit, params, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_check_vnet_name(sdn, request, params->name, "name", err));
+    ATL_TRY(sdn_private_create(edit, params, err));
     const struct sdn_address network = sdn_address_of(params->cidr);
     return sdn_check_gateway(sdn, edit->configs[0], sdn_subnet_id(params->name, &network, edit->arena),
                              "cidr", err);

@@ -37,11 +37,8 @@ static enum atl_code preview(struct sdn *sdn, struct atl_request *request, Atoll
     struct atl_arena *arena = atl_request_arena(request);
     struct sdn_site site = sdn_read_site(sdn, false, arena);
     struct sdn_network kernel = {0};
-    enum atl_code code = sdn_check_files(sdn, "the changes cannot be applied", arena, err);
-    if (code == ATL_OK)
-        code = sdn_read_kernel(arena, &kernel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_check_files(sdn, "the changes cannot be applied", arena, err));
+    ATL_TRY(sdn_read_kernel(arena, &kernel, err));
     site.kernel = &kernel;
     const struct sdn_wanted before = sdn_compile(sdn_zones_running(sdn), &site, arena);
     const struct sdn_wanted after = sdn_compile(sdn_zones_pending(sdn), &site, arena);

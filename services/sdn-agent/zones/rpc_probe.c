@@ -120,9 +120,7 @@ static enum atl_code begin(struct sdn_probe_op *op, const Atoll__Sdn__V1__ProbeR
     if (op->socket < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open a packet socket: %s", strerror(errno));
     (void)setsockopt(op->socket, SOL_SOCKET, SO_RCVBUFFORCE, &(int){RECEIVE_BYTES}, sizeof(int));
-    enum atl_code code = sdn_read_kernel(arena, &kernel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_read_kernel(arena, &kernel, err));
     op->probe = sdn_probe_begin(config, params, op->zones->sdn->node, arena);
     for (size_t i = 0; i < op->probe.count; i++) {
         const struct sdn_device *bridge = sdn_network_device(&kernel, op->probe.vnets[i].vnet->id);

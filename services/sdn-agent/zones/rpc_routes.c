@@ -101,9 +101,9 @@ static void on_cancel(struct atl_request *request, void *user)
 static enum atl_code find_evpn_zone(struct sdn *sdn, const char *name, const Atoll__Sdn__V1__Zone **ret_zone,
                                     struct atl_error *err)
 {
-    enum atl_code code = sdn_find_zone_here(sdn, name, ret_zone, err);
-    return code != ATL_OK || sdn_zone_is(*ret_zone, "evpn")
-               ? code
+    ATL_TRY(sdn_find_zone_here(sdn, name, ret_zone, err));
+    return sdn_zone_is(*ret_zone, "evpn")
+               ? ATL_OK
                : atl_fail(err, ATL_E_STATE, NULL, "zone '%s' does not have the type evpn", name);
 }
 
@@ -114,9 +114,7 @@ static enum atl_code ask_for_hosts(struct query_op *op, const char *name, Atoll_
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(sdn_zones_running(op->sdn), name);
     const Atoll__Sdn__V1__Zone *zone = NULL;
     const struct sdn_pass *last = op->sdn->zones->last;
-    enum atl_code code = sdn_require_on_vnet(op->sdn, op->request, name, sdn_may_read, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_require_on_vnet(op->sdn, op->request, name, sdn_may_read, err));
     if (vnet == NULL)
         return atl_fail(err, ATL_E_ABSENT, "vnet", "vnet '%s' is not applied yet", name);
     const struct sdn_device *link =
@@ -140,18 +138,17 @@ static enum atl_code make_query(struct query_op *op, const ProtobufCMessage *inp
         return ask_for_hosts(op, ((const Atoll__Sdn__V1__VnetRequest *)input)->vnet, query, err);
     if (rpc == &atl_rpc_sdn_v1_Status_ListZoneRoutes) {
         query->zone = ((const Atoll__Sdn__V1__ZoneRequest *)input)->zone;
-        enum atl_code code = find_evpn_zone(op->sdn, query->zone, &zone, err);
-        if (code == ATL_OK && sdn_zone_has_vrf(sdn_zones_running(op->sdn), zone))
+        ATL_TRY(find_evpn_zone(op->sdn, query->zone, &zone, err));
+        if (sdn_zone_has_vrf(sdn_zones_running(op->sdn), zone))
             pb_sdn_routing_query_set_subject(query, "zone-routes");
-        return code;
+        return ATL_OK;
     }
     op->fabric = ((const Atoll__Sdn__V1__FabricRequest *)input)->fabric;
-    enum atl_code code = find_member(op->sdn, op->fabric, &own, err);
-    if (code == ATL_OK)
-        query->subject =
-            atl_arena_format(atl_request_arena(op->request), "%s-%s", sdn_fabric_protocol(own),
-                             rpc == &atl_rpc_sdn_v1_Status_ListFabricRoutes ? "routes" : "neighbors");
-    return code;
+    ATL_TRY(find_member(op->sdn, op->fabric, &own, err));
+    query->subject =
+        atl_arena_format(atl_request_arena(op->request), "%s-%s", sdn_fabric_protocol(own),
+                         rpc == &atl_rpc_sdn_v1_Status_ListFabricRoutes ? "routes" : "neighbors");
+    return ATL_OK;
 }
 
 void sdn_rpc_ask_frr(struct atl_request *request, const ProtobufCMessage *input, void *user)

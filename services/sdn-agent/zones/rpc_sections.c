@@ -193,9 +193,7 @@ static enum atl_code guard_vnet(const struct query *query, enum sdn_verb verb, s
     const char *zone = param_of(query, "zone");
     if (verb == SDN_CREATE)
         return sdn_check_vnet_name(query->sdn, query->request, name, "vnet", err);
-    enum atl_code code = require_on_vnet(query, sdn_may_change, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require_on_vnet(query, sdn_may_change, err));
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(sdn_zones_pending(query->sdn), name);
     if (zone != NULL && vnet != NULL && (vnet->zone == NULL || strcmp(zone, vnet->zone) != 0))
         return atl_authorizer_require(query->sdn->authorizer, atl_request_principal(query->request),

@@ -135,9 +135,9 @@ static enum atl_code read_bridges(struct sdn *sdn, const char *zone, struct atl_
                                   struct sdn_network *ret_kernel, struct atl_error *err)
 {
     const Atoll__Sdn__V1__Zone *found = NULL;
-    enum atl_code code =
-        strcmp(zone, "localnetwork") == 0 ? ATL_OK : sdn_find_zone_here(sdn, zone, &found, err);
-    return code != ATL_OK ? code : sdn_read_kernel(arena, ret_kernel, err);
+    if (strcmp(zone, "localnetwork") != 0)
+        ATL_TRY(sdn_find_zone_here(sdn, zone, &found, err));
+    return sdn_read_kernel(arena, ret_kernel, err);
 }
 
 static void rpc_list_content(struct atl_request *request, const ProtobufCMessage *input, void *user)

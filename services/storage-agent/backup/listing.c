@@ -79,15 +79,11 @@ enum atl_code storage_backups_list(struct storage_backups *backups, const char *
                                    struct atl_error *err)
 {
     struct atl_retention rules;
-    enum atl_code code = atl_retention_parse(retention, &rules, err);
-    if (code == ATL_OK)
-        code = backups->driver->activate(backups->storage, err);
-    if (code == ATL_OK)
-        code =
-            backups->driver->list(backups->storage, STORAGE_BACKUP, backups->vmid, add_backup, backups, err);
-    if (code == ATL_OK)
-        storage_prune_mark(&rules, backups->items, backups->count);
-    return code;
+    ATL_TRY(atl_retention_parse(retention, &rules, err));
+    ATL_TRY(backups->driver->activate(backups->storage, err));
+    ATL_TRY(backups->driver->list(backups->storage, STORAGE_BACKUP, backups->vmid, add_backup, backups, err));
+    storage_prune_mark(&rules, backups->items, backups->count);
+    return ATL_OK;
 }
 
 enum atl_code storage_backups_remove(const struct storage_backups *backups,
@@ -97,8 +93,8 @@ enum atl_code storage_backups_remove(const struct storage_backups *backups,
     bool existed = false;
     if (storage_check_may_delete(backups->storage, err) != ATL_OK)
         return err->code = ATL_E_CONFLICT; /* a backup then only warns */
-    enum atl_code code = storage_volume_parse(backup->volid, NULL, &volume, err);
-    return code == ATL_OK ? backups->driver->remove(backups->storage, &volume, &existed, err) : code;
+    ATL_TRY(storage_volume_parse(backup->volid, NULL, &volume, err));
+    return backups->driver->remove(backups->storage, &volume, &existed, err);
 }
 
 enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited)

@@ -154,9 +154,7 @@ enum atl_code storage_prune_task(struct atl_task *task, const uint8_t *spec, siz
     struct storage_target target;
     if (job == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
-    enum atl_code code = storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err));
     struct storage_backups backups = {.storage = target.storage,
                                       .driver = target.driver,
                                       .kind = job->kind,
@@ -164,6 +162,6 @@ enum atl_code storage_prune_task(struct atl_task *task, const uint8_t *spec, siz
                                       .arena = &arena,
                                       .former = {job->former, job->n_former}};
     atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
-    code = storage_backups_list(&backups, job->retention, err);
-    return code == ATL_OK ? remove_marked(task, &backups, err) : code;
+    ATL_TRY(storage_backups_list(&backups, job->retention, err));
+    return remove_marked(task, &backups, err);
 }

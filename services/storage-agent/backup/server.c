@@ -33,9 +33,7 @@ static enum atl_code generate_key(struct atl_arena *arena, const char **ret_text
 static enum atl_code set_key(struct storage_job *job, struct storage_server_change *change, const char *key)
 {
     char fingerprint[ATL_PBS_FINGERPRINT_TEXT_SIZE];
-    enum atl_code code = storage_key_fingerprint(key, fingerprint, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_key_fingerprint(key, fingerprint, &job->err));
     change->secrets.key = key;
     change->settings->encryption_key = atl_arena_strdup(&job->arena, fingerprint);
     return ATL_OK;
@@ -47,11 +45,10 @@ static enum atl_code take_key(struct storage_job *job, struct storage_server_cha
     const char *key = atl_text_trim(atl_text_decode(given, strlen(given), &job->arena, NULL));
     const char *known =
         storage_key_find(job->config.keyring, key); /* clients send back the fingerprint that they read */
-    enum atl_code code = ATL_OK;
     change->key_is_new = strcmp(key, "autogen") == 0;
     if (change->key_is_new)
-        code = generate_key(&job->arena, &key, &job->err);
-    return code == ATL_OK ? set_key(job, change, known != NULL ? known : key) : code;
+        ATL_TRY(generate_key(&job->arena, &key, &job->err));
+    return set_key(job, change, known != NULL ? known : key);
 }
 
 /* Clients send the PEM text encoded in base64; people send the file. */
@@ -137,8 +134,8 @@ static enum atl_code create_namespace(const struct storage_definition *storage, 
                                       struct atl_error *err)
 {
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
-    enum atl_code code = pbs_connect(storage, ns, &client, err);
-    return code == ATL_OK ? atl_pbs_ensure_namespace(client, err) : code;
+    ATL_TRY(pbs_connect(storage, ns, &client, err));
+    return atl_pbs_ensure_namespace(client, err);
 }
 
 /* Backups that are in the top namespace already stay in reach. */

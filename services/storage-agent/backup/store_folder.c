@@ -42,9 +42,7 @@ static enum atl_code open_folder(const struct storage_store_rules *rules, const 
     ATL_CLOSE_AT_EXIT int at = files_open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (const char *rest = path + 1; *rest != '\0'; rest += *rest == '/') {
         ATL_FREE_AT_EXIT char *part = atl_format("%.*s", (int)strcspn(rest, "/"), rest);
-        enum atl_code code = check_place(rules, at, rest, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_place(rules, at, rest, err));
         if (!files_exists(at, part) && files_mkdirat(at, part, 0755) != 0 && errno != EEXIST)
             return fail_at(path, err);
         int next = files_openat(at, part, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -108,9 +106,7 @@ static enum atl_code give_folder(const struct storage_store_rules *rules, const 
         return atl_fail(err, ATL_E_INVALID, "path", "give an absolute path without spaces, '.' or '..'");
     if (getpwnam_r(STORE_USER, &user, texts, sizeof texts, &found) != 0 || found == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the user " STORE_USER " does not exist");
-    enum atl_code code = open_folder(rules, path, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_folder(rules, path, &folder, err));
     bool is_store = files_stat(folder, ".chunks", &st) == 0 && S_ISDIR(st.st_mode);
     if (fstat(folder, &st) == 0 && st.st_uid == user.pw_uid)
         return ATL_OK;

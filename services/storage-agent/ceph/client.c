@@ -100,9 +100,7 @@ enum atl_code storage_ceph_ask(const struct storage_ceph *ceph, Atoll__Ceph__V1_
     Atoll__Ceph__V1__Job *job = storage_ceph_new_job(ceph, "commands");
     Atoll__Ceph__V1__Report *report = NULL;
     pb_ceph_job_add_commands(job, ceph->facts.arena, NULL, command);
-    const enum atl_code code = storage_ceph_send(job, ceph->facts.arena, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_send(job, ceph->facts.arena, &report, err));
     if (report->n_answers != 1 || report->answers[0]->message == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "storage-worker has lost the answer of Ceph");
     *ret_answer = report->answers[0];
@@ -113,9 +111,9 @@ enum atl_code storage_ceph_run(const struct storage_ceph *ceph, Atoll__Ceph__V1_
                                struct atl_error *err)
 {
     const Atoll__Ceph__V1__Answer *answer = NULL;
-    const enum atl_code code = storage_ceph_ask(ceph, command, &answer, err);
-    if (code != ATL_OK || answer == NULL || answer->result >= 0)
-        return code;
+    ATL_TRY(storage_ceph_ask(ceph, command, &answer, err));
+    if (answer == NULL || answer->result >= 0)
+        return ATL_OK;
     return atl_fail(err, answer->result == -ENOENT ? ATL_E_ABSENT : ATL_E_STATE, NULL, "Ceph refuses: %s",
                     answer->message);
 }

@@ -61,9 +61,8 @@ static enum atl_code keep_noout(struct storage_ceph_keeper *keeper, struct stora
     if (code != ATL_OK || keeper->is_pending)
         return code;
     if (host != NULL)
-        code = storage_ceph_run(ceph, storage_ceph_noout(host, keeper->wants_noout, ceph->facts.arena), err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(
+            storage_ceph_run(ceph, storage_ceph_noout(host, keeper->wants_noout, ceph->facts.arena), err));
     if (keeper->wants_noout)
         return atl_fs_replace(keeper->noout_path, "", 0,
                               &(const struct atl_fs_replace_options){.sync = true, .sync_folder = true}, err);

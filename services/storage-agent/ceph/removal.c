@@ -91,11 +91,9 @@ enum atl_code storage_ceph_check_pool_removal(struct storage_job *job, struct st
         const struct storage_definition *storage = &job->config.storages[i];
         if (!storage_ceph_names_pool(storage, in->name) || !lies_on_cluster(job, ceph, storage))
             continue;
-        enum atl_code code = storage_check_may_delete(storage, &job->err);
-        if (code == ATL_OK && !in->force)
-            code = check_no_volumes(job, storage);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_check_may_delete(storage, &job->err));
+        if (!in->force)
+            ATL_TRY(check_no_volumes(job, storage));
         pb_ceph_work_add_storages(work, &job->arena, NULL, storage->id);
     }
     return in->force ? ATL_OK : check_no_images(job, ceph, in->name);
@@ -123,9 +121,7 @@ static enum atl_code check_backups(struct storage_job *job, const struct storage
                                    bool is_forced)
 {
     struct storage_backups backups = {.storage = storage, .arena = &job->arena};
-    const enum atl_code code = list_backups(job, &backups);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_backups(job, &backups));
     for (size_t i = 0; i < backups.count; i++)
         if (backups.items[i].mark == STORAGE_PROTECTED)
             return atl_fail(&job->err, ATL_E_STATE, NULL,
@@ -153,11 +149,8 @@ enum atl_code storage_ceph_check_file_system_removal(struct storage_job *job, co
         if (name == NULL)
             return atl_fail(&job->err, ATL_E_STATE, NULL,
                             "storage '%s' may use the file system; set its fs-name", storage->id);
-        enum atl_code code = storage_check_may_delete(storage, &job->err);
-        if (code == ATL_OK)
-            code = check_backups(job, storage, in->force);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_check_may_delete(storage, &job->err));
+        ATL_TRY(check_backups(job, storage, in->force));
         pb_ceph_work_add_storages(work, &job->arena, NULL, storage->id);
     }
     if (work->n_storages == 0 || in->remove_storages)

@@ -98,9 +98,7 @@ static act_fn *check_disks(struct storage_job *job, struct start_op *op)
 static enum atl_code check_new_storage(struct storage_job *job, const char *name)
 {
     const char *expected = NULL;
-    const enum atl_code code = storage_ceph_may_edit_storages(job);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_may_edit_storages(job));
     if (!atl_format_matches("pve-storage-id", name, strlen(name), &expected))
         return atl_fail(&job->err, ATL_E_INVALID, "name", "a storage needs %s", expected);
     if (storage_config_find(&job->config, name) != NULL)

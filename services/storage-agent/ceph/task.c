@@ -258,10 +258,9 @@ enum atl_code storage_ceph_do(struct storage_ceph_op *op, Atoll__Ceph__V1__Comma
 enum atl_code storage_ceph_do_all(struct storage_ceph_op *op, const struct storage_ceph_script *script,
                                   struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < script->count; i++)
-        code = storage_ceph_do(op, script->commands[i], err);
-    return code;
+    for (size_t i = 0; i < script->count; i++)
+        ATL_TRY(storage_ceph_do(op, script->commands[i], err));
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_check_safe(struct storage_ceph_op *op, const char *kind, const char *ids,
@@ -286,9 +285,7 @@ enum atl_code storage_ceph_await(struct storage_ceph_op *op, const struct storag
     struct atl_error reason = {0};
     do {
         ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
-        const enum atl_code code = keep_lock(op, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(keep_lock(op, err));
         op->facts->arena = &scratch;
         const bool is_reached = storage_ceph_learn(&op->ceph, goal->topics, &reason) == ATL_OK &&
                                 goal->is_reached(op, goal, &reason);
@@ -339,10 +336,8 @@ enum atl_code storage_ceph_task(struct atl_task *task, const uint8_t *spec, size
         .input = input,
         .node = atl_task_node(task)};
     storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
-    enum atl_code code = atl_task_bus(task, &op.bus, err);
-    if (code != ATL_OK)
-        return code;
-    code = reload(&op, err);
+    ATL_TRY(atl_task_bus(task, &op.bus, err));
+    enum atl_code code = reload(&op, err);
     if (code == ATL_OK)
         code = kind->fn(&op, err);
     storage_ceph_unlock(&op);

@@ -23,11 +23,9 @@ static enum atl_code make_keyring(struct storage_ceph_op *op, const char *node, 
                                   const char *caps, const char **ret_keyring, struct atl_error *err)
 {
     Atoll__Ceph__V1__Report *report = NULL;
-    const enum atl_code code =
-        storage_ceph_act(op, node, storage_ceph_order(op, "new-key", NULL, NULL), &report, err);
-    if (code == ATL_OK)
-        *ret_keyring = atl_arena_format(op->arena, "[%s]\n\tkey = %s\n%s", entity, report->text, caps);
-    return code;
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "new-key", NULL, NULL), &report, err));
+    *ret_keyring = atl_arena_format(op->arena, "[%s]\n\tkey = %s\n%s", entity, report->text, caps);
+    return ATL_OK;
 }
 
 static enum atl_code provide_keyrings(struct storage_ceph_op *op, const char *node, char **ret_mon_keyring,
@@ -36,17 +34,14 @@ static enum atl_code provide_keyrings(struct storage_ceph_op *op, const char *no
     static const char all[] = "\tcaps mds = \"allow *\"\n\tcaps mgr = \"allow *\"\n\tcaps mon = \"allow *\"\n"
                               "\tcaps osd = \"allow *\"\n";
     const char *keyring = NULL;
-    enum atl_code code = storage_ceph_read_file(op, STORAGE_CEPH_MON_KEYRING, ret_mon_keyring, err);
-    if (code != ATL_OK || *ret_mon_keyring != NULL || op->ceph.login.monitors != NULL)
-        return code;
+    ATL_TRY(storage_ceph_read_file(op, STORAGE_CEPH_MON_KEYRING, ret_mon_keyring, err));
+    if (*ret_mon_keyring != NULL || op->ceph.login.monitors != NULL)
+        return ATL_OK;
     if (op->ceph.login.keyring == NULL)
-        code = make_keyring(op, node, "client.admin", all, &keyring, err);
-    if (code == ATL_OK && keyring != NULL)
-        code = storage_ceph_write_file(op, STORAGE_CEPH_KEYRING, keyring, err);
-    if (code == ATL_OK)
-        code = make_keyring(op, node, "mon.", "\tcaps mon = \"allow *\"\n", &keyring, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(make_keyring(op, node, "client.admin", all, &keyring, err));
+    if (keyring != NULL)
+        ATL_TRY(storage_ceph_write_file(op, STORAGE_CEPH_KEYRING, keyring, err));
+    ATL_TRY(make_keyring(op, node, "mon.", "\tcaps mon = \"allow *\"\n", &keyring, err));
     *ret_mon_keyring = atl_arena_format(op->arena, "%s%s", keyring, op->ceph.login.keyring);
     return storage_ceph_write_file(op, STORAGE_CEPH_MON_KEYRING, *ret_mon_keyring, err);
 }
@@ -71,18 +66,13 @@ static enum atl_code claim_address(struct storage_ceph_op *op, const char *node,
     const char *claimed = storage_ceph_conf_get(op->facts->conf, section, "public_addr", op->arena);
     const char *network = storage_ceph_conf_get(op->facts->conf, "global", "public_network", op->arena);
     Atoll__Ceph__V1__Report *report = NULL;
-    enum atl_code code = check_name(op, name, claimed, err);
-    if (code == ATL_OK)
-        code = storage_ceph_act(op, node, storage_ceph_order(op, "inspect", NULL, NULL), &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_name(op, name, claimed, err));
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "inspect", NULL, NULL), &report, err));
     if (report->host == NULL || report->host->version == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "ceph binary not installed on %s; run 'atoll ceph install'",
                         node);
-    code = storage_ceph_choose_address(report->host, network, claimed != NULL ? claimed : *address, op->arena,
-                                       address, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_choose_address(report->host, network, claimed != NULL ? claimed : *address,
+                                        op->arena, address, err));
     if (storage_ceph_conf_lists(op->facts->conf, *address, op->arena))
         return atl_fail(err, ATL_E_EXISTS, NULL, "another monitor has the address %s", *address);
     const bool is_ipv6 = strchr(*address, ':') != NULL;
@@ -100,20 +90,17 @@ static enum atl_code start_monitor(struct storage_ceph_op *op, const char *node,
     const bool is_first = op->ceph.login.monitors == NULL;
     const char *host = strchr(address, ':') != NULL ? atl_arena_format(op->arena, "[%s]", address) : address;
     char *keyring = NULL;
-    enum atl_code code = provide_keyrings(op, node, &keyring, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(provide_keyrings(op, node, &keyring, err));
     Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "create", "mon", name);
     job->login->mon_keyring = keyring;
     if (is_first)
         op->ceph.login.monitors = job->address =
             atl_arena_format(op->arena, "[v2:%s:3300,v1:%s:6789]", host, host);
     atl_task_log(op->task, "creating monitor '%s' on %s, with the address %s", name, node, address);
-    code = storage_ceph_act(op, node, job, NULL, err);
-    if (code == ATL_OK)
-        code = storage_ceph_await_daemon(op, "mon", name, 0, STORAGE_CEPH_START_TIMEOUT, err);
-    if (code != ATL_OK || !is_first)
-        return code;
+    ATL_TRY(storage_ceph_act(op, node, job, NULL, err));
+    ATL_TRY(storage_ceph_await_daemon(op, "mon", name, 0, STORAGE_CEPH_START_TIMEOUT, err));
+    if (!is_first)
+        return ATL_OK;
     return STORAGE_CEPH_DO(op, err, "config set", {"who", .text = "mon"},
                            {"name", .text = "auth_allow_insecure_global_id_reclaim"},
                            {"value", .text = "false"});
@@ -122,15 +109,10 @@ static enum atl_code start_monitor(struct storage_ceph_op *op, const char *node,
 enum atl_code storage_ceph_add_monitor(struct storage_ceph_op *op, const char *node, const char *name,
                                        const char *address, struct atl_error *err)
 {
-    enum atl_code code = storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_require(&op->ceph, err);
-    if (code == ATL_OK)
-        code = claim_address(op, node, name, &address, err);
-    if (code == ATL_OK)
-        code = start_monitor(op, node, name, address, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_require(&op->ceph, err));
+    ATL_TRY(claim_address(op, node, name, &address, err));
+    ATL_TRY(start_monitor(op, node, name, address, err));
     return storage_ceph_write_file(op, STORAGE_CEPH_CONF,
                                    storage_ceph_conf_list(op->facts->conf, address, true, op->arena), err);
 }
@@ -152,10 +134,8 @@ enum atl_code storage_ceph_add_daemon(struct storage_ceph_op *op, const char *no
                                       const char *name, struct atl_error *err)
 {
     atl_task_log(op->task, "creating %s.%s on %s", kind, name, node);
-    const enum atl_code code =
-        storage_ceph_act(op, node, storage_ceph_order(op, "create", kind, name), NULL, err);
-    return code != ATL_OK ? code
-                          : storage_ceph_await_daemon(op, kind, name, 0, STORAGE_CEPH_START_TIMEOUT, err);
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "create", kind, name), NULL, err));
+    return storage_ceph_await_daemon(op, kind, name, 0, STORAGE_CEPH_START_TIMEOUT, err);
 }
 
 /* One that this node has, but that does not run, may be left from an interrupted task. */
@@ -163,34 +143,32 @@ static enum atl_code check_new(struct storage_ceph_op *op, const char *kind, con
                                struct atl_error *err)
 {
     const Atoll__Ceph__V1__Host *host = storage_ceph_host_of(op->facts, section_of(op, kind, name));
-    const enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_INCARNATION, err);
-    if (code == ATL_OK && (storage_ceph_incarnation(op->facts, kind, name) != 0 ||
-                           (host != NULL && strcmp(host->node, op->node) != 0)))
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_INCARNATION, err));
+    if (storage_ceph_incarnation(op->facts, kind, name) != 0 ||
+        (host != NULL && strcmp(host->node, op->node) != 0))
         return atl_fail(err, ATL_E_EXISTS, NULL, "%s.%s already exists", kind, name);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_create_manager(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddManagerRequest *in = op->input;
     const char *name = in->id != NULL ? in->id : op->node;
-    const enum atl_code code = check_new(op, "mgr", name, err);
-    return code != ATL_OK ? code : storage_ceph_add_daemon(op, op->node, "mgr", name, err);
+    ATL_TRY(check_new(op, "mgr", name, err));
+    return storage_ceph_add_daemon(op, op->node, "mgr", name, err);
 }
 
 /* Today's Ceph has the setting for each file system. The line in ceph.conf serves those that are created
  * later. */
 static enum atl_code allow_replay(struct storage_ceph_op *op, const char *name, struct atl_error *err)
 {
-    enum atl_code code = set_conf(op, section_of(op, "mds", name), "mds_standby_replay", "true", err);
+    ATL_TRY(set_conf(op, section_of(op, "mds", name), "mds_standby_replay", "true", err));
     json_object *item = NULL;
-    for (size_t i = 0;
-         code == ATL_OK && (item = atl_json_item(op->facts->reports[CEPH_FS_MAP], "filesystems", i)) != NULL;
-         i++)
-        code = STORAGE_CEPH_DO(op, err, "fs set",
-                               {"fs_name", .text = atl_json_text(atl_json_get(item, "mdsmap"), "fs_name")},
-                               {"var", .text = "allow_standby_replay"}, {"val", .text = "true"});
-    return code;
+    for (size_t i = 0; (item = atl_json_item(op->facts->reports[CEPH_FS_MAP], "filesystems", i)) != NULL; i++)
+        ATL_TRY(STORAGE_CEPH_DO(op, err, "fs set",
+                                {"fs_name", .text = atl_json_text(atl_json_get(item, "mdsmap"), "fs_name")},
+                                {"var", .text = "allow_standby_replay"}, {"val", .text = "true"}));
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_create_server(struct storage_ceph_op *op, struct atl_error *err)
@@ -200,12 +178,11 @@ enum atl_code storage_ceph_create_server(struct storage_ceph_op *op, struct atl_
     if (name[0] >= '0' && name[0] <= '9')
         return atl_fail(err, ATL_E_INVALID, "name",
                         "the name of a metadata server cannot begin with a digit");
-    enum atl_code code = check_new(op, "mds", name, err);
-    if (code == ATL_OK)
-        code = storage_ceph_add_daemon(op, op->node, "mds", name, err);
-    if (code == ATL_OK && in->hotstandby)
-        code = storage_ceph_lock(op, err);
-    return code == ATL_OK && in->hotstandby ? allow_replay(op, name, err) : code;
+    ATL_TRY(check_new(op, "mds", name, err));
+    ATL_TRY(storage_ceph_add_daemon(op, op->node, "mds", name, err));
+    if (in->hotstandby)
+        ATL_TRY(storage_ceph_lock(op, err));
+    return in->hotstandby ? allow_replay(op, name, err) : ATL_OK;
 }
 
 /* --- removals. Any node can remove a daemon, because its own may be gone. --- */
@@ -227,9 +204,9 @@ static enum atl_code remove_daemon(struct storage_ceph_op *op, const char *kind,
 {
     const char *section = section_of(op, kind, daemon->name);
     atl_task_log(op->task, "removing %s", section);
-    const enum atl_code code = storage_ceph_clean(op, daemon->direxists ? daemon->host : op->node,
-                                                  storage_ceph_order(op, "remove", kind, daemon->name), err);
-    return code != ATL_OK ? code : set_conf(op, section, NULL, NULL, err);
+    ATL_TRY(storage_ceph_clean(op, daemon->direxists ? daemon->host : op->node,
+                               storage_ceph_order(op, "remove", kind, daemon->name), err));
+    return set_conf(op, section, NULL, NULL, err);
 }
 
 /* Returns the address without its port, or NULL. */
@@ -248,9 +225,9 @@ enum atl_code storage_ceph_destroy_monitor(struct storage_ceph_op *op, struct at
 {
     const char *name = ((const Atoll__Ceph__V1__MonitorRequest *)op->input)->monid;
     const Atoll__Ceph__V1__Daemon *monitor = NULL;
-    enum atl_code code = find_daemon(op, "mon", name, &monitor, err);
-    if (code != ATL_OK || monitor == NULL)
-        return code;
+    ATL_TRY(find_daemon(op, "mon", name, &monitor, err));
+    if (monitor == NULL)
+        return ATL_OK;
     if (monitor->has_rank && atl_json_length(storage_ceph_fact(op->facts, CEPH_MON_MAP, "mons")) == 1)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "'%s' is the last monitor; 'atoll ceph purge' removes the cluster", name);
@@ -261,21 +238,22 @@ enum atl_code storage_ceph_destroy_monitor(struct storage_ceph_op *op, struct at
         storage_ceph_conf_get(conf, "global", "mon_host", op->arena) == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "mon_host in ceph.conf lists no other monitor; finish their creation first");
-    code = monitor->has_rank ? storage_ceph_check_safe(op, "mon", name, true, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = storage_ceph_write_file(op, STORAGE_CEPH_CONF, conf, err);
-    if (code == ATL_OK && monitor->has_rank)
-        code = STORAGE_CEPH_DO(op, err, "mon remove", {"name", .text = name});
-    return code != ATL_OK ? code : remove_daemon(op, "mon", monitor, err);
+    if (monitor->has_rank)
+        ATL_TRY(storage_ceph_check_safe(op, "mon", name, true, err));
+    ATL_TRY(storage_ceph_write_file(op, STORAGE_CEPH_CONF, conf, err));
+    if (monitor->has_rank)
+        ATL_TRY(STORAGE_CEPH_DO(op, err, "mon remove", {"name", .text = name}));
+    return remove_daemon(op, "mon", monitor, err);
 }
 
 static enum atl_code destroy_keyed(struct storage_ceph_op *op, const char *kind, const char *name, bool asks,
                                    struct atl_error *err)
 {
     const Atoll__Ceph__V1__Daemon *daemon = NULL;
-    enum atl_code code = find_daemon(op, kind, name, &daemon, err);
-    if (code != ATL_OK || daemon == NULL)
-        return code;
+    ATL_TRY(find_daemon(op, kind, name, &daemon, err));
+    if (daemon == NULL)
+        return ATL_OK;
+    enum atl_code code = ATL_OK;
     if (asks && daemon->fs_name != NULL)
         code = storage_ceph_check_safe(op, kind, name, true, err);
     if (code == ATL_OK)

@@ -22,11 +22,8 @@ static enum atl_code check_disks(struct storage_ceph_op *op, const char *node, A
     Atoll__Ceph__V1__Layout *layout = job->layout;
     Atoll__Ceph__V1__Report *report = NULL;
     pb_ceph_job_set_action(&check, "check-osd");
-    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(CONFIG), err);
-    if (code == ATL_OK)
-        code = storage_ceph_act(op, node, &check, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_TOPIC(CONFIG), err));
+    ATL_TRY(storage_ceph_act(op, node, &check, &report, err));
     if (report->host == NULL || report->host->n_disks == 0)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "%s has not described the disk", node);
     const Atoll__Disk__V1__Disk *disk = report->host->disks[0];
@@ -44,9 +41,7 @@ enum atl_code storage_ceph_add_osds(struct storage_ceph_op *op, const char *node
                                     Atoll__Ceph__V1__Report **ret_report, struct atl_error *err)
 {
     uint64_t bytes = 0;
-    const enum atl_code code = check_disks(op, node, job, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_disks(op, node, job, &bytes, err));
     atl_task_log(op->task, "creating an OSD on %s of %s (%" PRIu64 " MiB, empty)", job->layout->dev, node,
                  bytes >> 20);
     return storage_ceph_act(op, node, job, ret_report, err);
@@ -56,10 +51,7 @@ enum atl_code storage_ceph_await_osds(struct storage_ceph_op *op, const char *id
 {
     const struct atl_list list = atl_list_from_text(ids, op->arena);
     for (size_t i = 0; i < list.count; i++) {
-        const enum atl_code code =
-            storage_ceph_await_daemon(op, "osd", list.items[i], 0, STORAGE_CEPH_START_TIMEOUT, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_ceph_await_daemon(op, "osd", list.items[i], 0, STORAGE_CEPH_START_TIMEOUT, err));
         atl_task_log(op->task, "osd.%s is up", list.items[i]);
     }
     return ATL_OK;
@@ -72,19 +64,18 @@ enum atl_code storage_ceph_create_osd(struct storage_ceph_op *op, struct atl_err
     Atoll__Ceph__V1__Report *report = NULL;
     job->layout = in->layout;
     pb_ceph_job_set_count(job, in->osds_per_device);
-    const enum atl_code code = storage_ceph_add_osds(op, op->node, job, &report, err);
-    return code != ATL_OK ? code : storage_ceph_await_osds(op, report->text, err);
+    ATL_TRY(storage_ceph_add_osds(op, op->node, job, &report, err));
+    return storage_ceph_await_osds(op, report->text, err);
 }
 
 enum atl_code storage_ceph_stop_osd(struct storage_ceph_op *op, const char *node, const char *id,
                                     struct atl_error *err)
 {
-    const enum atl_code code =
-        storage_ceph_act(op, node, storage_ceph_order(op, "stop", "osd", id), NULL, err);
-    if (code == ATL_OK) /* a cluster without quorum cannot be told */
-        (void)!storage_ceph_run(&op->ceph, STORAGE_CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}),
-                                NULL);
-    return code;
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "stop", "osd", id), NULL, err));
+    /* a cluster without quorum cannot be told */
+    (void)!storage_ceph_run(&op->ceph, STORAGE_CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}),
+                            NULL);
+    return ATL_OK;
 }
 
 /* --- removals. The commands that end in -actual are those of the monitors, which need no manager. --- */
@@ -153,20 +144,18 @@ enum atl_code storage_ceph_destroy_osd(struct storage_ceph_op *op, struct atl_er
 {
     const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
     const char *id = storage_ceph_number(in->osdid, op->arena);
-    enum atl_code code = storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err));
     const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
     const char *node = node_of(op, osd, id);
     if (osd == NULL && node == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
-    code = osd != NULL ? check_destroyable(op, osd, id, in->force, err) : ATL_OK;
-    if (code == ATL_OK && osd != NULL)
-        code = STORAGE_CEPH_DO(op, err, "osd purge-actual", {"id", .json = id}, STORAGE_CEPH_SURE);
-    if (code != ATL_OK || node == NULL)
-        return code;
+    if (osd != NULL)
+        ATL_TRY(check_destroyable(op, osd, id, in->force, err));
+    if (osd != NULL)
+        ATL_TRY(STORAGE_CEPH_DO(op, err, "osd purge-actual", {"id", .json = id}, STORAGE_CEPH_SURE));
+    if (node == NULL)
+        return ATL_OK;
     Atoll__Ceph__V1__Job *job = storage_ceph_order(op, "destroy-osd", "osd", id);
     pb_ceph_job_set_wipes(job, in->cleanup);
     atl_task_log(op->task, "removing osd.%s from %s", id, node);
@@ -182,10 +171,9 @@ static enum atl_code require_known_encryption(struct storage_ceph_op *op, const 
                                               struct atl_error *err)
 {
     const Atoll__Ceph__V1__Answer *keys = NULL;
-    const enum atl_code code =
-        storage_ceph_ask(&op->ceph, STORAGE_CEPH_COMMAND(op->arena, "config-key ls", {0}), &keys, err);
-    if (code != ATL_OK || keys->output == NULL || strstr(keys->output, "dm-crypt/osd/") == NULL)
-        return code;
+    ATL_TRY(storage_ceph_ask(&op->ceph, STORAGE_CEPH_COMMAND(op->arena, "config-key ls", {0}), &keys, err));
+    if (keys->output == NULL || strstr(keys->output, "dm-crypt/osd/") == NULL)
+        return ATL_OK;
     return atl_fail(
         err, ATL_E_INVALID, "encrypted",
         "the disk of osd.%s is gone, and the cluster has encrypted OSDs; give encrypted as 1 or 0", id);
@@ -195,9 +183,8 @@ static enum atl_code inherit_layout(struct storage_ceph_op *op, const char *node
                                     Atoll__Ceph__V1__Layout *layout, struct atl_error *err)
 {
     Atoll__Ceph__V1__Report *report = NULL;
-    const enum atl_code code =
-        storage_ceph_act(op, node, storage_ceph_order(op, "describe-osd", "osd", id), &report, err);
-    for (size_t i = 0; code == ATL_OK && i < report->n_volumes; i++) {
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "describe-osd", "osd", id), &report, err));
+    for (size_t i = 0; i < report->n_volumes; i++) {
         const Atoll__Ceph__V1__Volume *volume = report->volumes[i];
         if (!layout->has_encrypted)
             pb_ceph_layout_set_encrypted(layout, volume->encrypted);
@@ -210,7 +197,7 @@ static enum atl_code inherit_layout(struct storage_ceph_op *op, const char *node
             pb_ceph_layout_set_wal_dev_size(layout, (double)volume->lv_size / GIB);
         }
     }
-    return code == ATL_OK && !layout->has_encrypted ? require_known_encryption(op, id, err) : code;
+    return !layout->has_encrypted ? require_known_encryption(op, id, err) : ATL_OK;
 }
 
 static bool is_down(struct storage_ceph_op *op, const struct storage_ceph_goal *goal, struct atl_error *err)
@@ -239,21 +226,16 @@ static bool is_available(struct storage_ceph_op *op, const struct storage_ceph_g
 static enum atl_code retire(struct storage_ceph_op *op, const char *node, const Atoll__Ceph__V1__Osd *osd,
                             const char *id, struct atl_error *err)
 {
-    enum atl_code code =
-        strcmp(osd->status, "up") == 0 ? storage_ceph_check_safe(op, "osd", id, false, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = storage_ceph_stop_osd(op, node, id, err);
-    if (code == ATL_OK)
-        code = storage_ceph_await(
-            op, &(const struct storage_ceph_goal){CEPH_TOPIC(OSD_MAP), is_down, ATL_MINUTE, .name = id}, err);
-    if (code != ATL_OK)
-        return code;
+    if (strcmp(osd->status, "up") == 0)
+        ATL_TRY(storage_ceph_check_safe(op, "osd", id, false, err));
+    ATL_TRY(storage_ceph_stop_osd(op, node, id, err));
+    ATL_TRY(storage_ceph_await(
+        op, &(const struct storage_ceph_goal){CEPH_TOPIC(OSD_MAP), is_down, ATL_MINUTE, .name = id}, err));
     atl_task_pause(op->task, STORAGE_CEPH_REPORT_DELAY);
-    code = storage_ceph_await(
-        op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_available, ATL_MINUTE, .name = id}, err);
-    return code != ATL_OK
-               ? code
-               : STORAGE_CEPH_DO(op, err, "osd destroy-actual", {"id", .json = id}, STORAGE_CEPH_SURE);
+    ATL_TRY(storage_ceph_await(
+        op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_available, ATL_MINUTE, .name = id},
+        err));
+    return STORAGE_CEPH_DO(op, err, "osd destroy-actual", {"id", .json = id}, STORAGE_CEPH_SURE);
 }
 
 static bool is_recovered(struct storage_ceph_op *op, const struct storage_ceph_goal *goal,
@@ -282,12 +264,12 @@ static enum atl_code refill(struct storage_ceph_op *op, const char *id, uint64_t
         return code;
     atl_task_log(op->task, "Ceph copies the data to the new disk; it goes on if this task is stopped");
     atl_task_pause(op->task, 2 * STORAGE_CEPH_REPORT_DELAY);
-    code = storage_ceph_await(
+    ATL_TRY(storage_ceph_await(
         op, &(const struct storage_ceph_goal){CEPH_TOPIC(STATUS), is_recovered, .timeout = ATL_NO_TIMEOUT},
-        err);
-    if (code == ATL_OK && storage_ceph_count_pgs(op->facts, STORAGE_CEPH_PGS_DEGRADED) > 0)
+        err));
+    if (storage_ceph_count_pgs(op->facts, STORAGE_CEPH_PGS_DEGRADED) > 0)
         atl_task_warn(op->task, "some data still lacks copies; see 'atoll ceph health'");
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_replace_osd(struct storage_ceph_op *op, struct atl_error *err)
@@ -295,11 +277,8 @@ enum atl_code storage_ceph_replace_osd(struct storage_ceph_op *op, struct atl_er
     const Atoll__Ceph__V1__ReplaceOsdRequest *in = op->input;
     const char *id = storage_ceph_number(in->osdid, op->arena);
     uint64_t bytes = 0;
-    enum atl_code code = storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_OSDS, err));
     const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
     const char *node = node_of(op, osd, id);
     if (osd == NULL)
@@ -311,16 +290,12 @@ enum atl_code storage_ceph_replace_osd(struct storage_ceph_op *op, struct atl_er
     Atoll__Ceph__V1__Job *removal = storage_ceph_order(op, "destroy-osd", "osd", id);
     job->layout = in->layout;
     pb_ceph_job_set_wipes(removal, true);
-    code = inherit_layout(op, op->node, id, job->layout, err);
-    if (code == ATL_OK)
-        code = check_disks(op, op->node, job, &bytes, err);
-    if (code == ATL_OK && strcmp(osd->status, "destroyed") != 0)
-        code = retire(op, op->node, osd, id, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(inherit_layout(op, op->node, id, job->layout, err));
+    ATL_TRY(check_disks(op, op->node, job, &bytes, err));
+    if (strcmp(osd->status, "destroyed") != 0)
+        ATL_TRY(retire(op, op->node, osd, id, err));
     name_wiped_disks(op, op->node, in->osdid);
-    code = storage_ceph_act(op, op->node, removal, NULL, err);
-    if (code == ATL_OK)
-        code = storage_ceph_add_osds(op, op->node, job, NULL, err);
-    return code != ATL_OK ? code : refill(op, id, bytes, err);
+    ATL_TRY(storage_ceph_act(op, op->node, removal, NULL, err));
+    ATL_TRY(storage_ceph_add_osds(op, op->node, job, NULL, err));
+    return refill(op, id, bytes, err);
 }

@@ -64,11 +64,8 @@ static enum atl_code add_pool_storage(struct storage_ceph_op *op,
     Atoll__Ceph__V1__Command *command =
         STORAGE_CEPH_COMMAND(op->arena, "auth get-or-create", {"entity", .text = "client." GUEST_USER},
                              {"caps", .words = "mon,profile rbd,osd,profile rbd,mgr,profile rbd"});
-    enum atl_code code = storage_ceph_do(op, command, err);
-    if (code == ATL_OK)
-        code = storage_ceph_ask(&op->ceph, command, &answer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_do(op, command, err));
+    ATL_TRY(storage_ceph_ask(&op->ceph, command, &answer, err));
     settings.keyring = answer->output;
     const struct storage_ceph_pool_names names = storage_ceph_name_pools(in, op->arena);
     settings.pool = names.metadata;
@@ -100,22 +97,18 @@ enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Cep
     const struct storage_ceph_pool_names names = storage_ceph_name_pools(in, op->arena);
     struct storage_ceph_script script = {.arena = op->arena};
     struct storage_ceph_script undo = {.arena = op->arena};
-    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
-    if (code == ATL_OK)
-        code = storage_ceph_plan_pool(op->facts, in, resumes, &script, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
+    ATL_TRY(storage_ceph_plan_pool(op->facts, in, resumes, &script, err));
     if (!resumes)
         storage_ceph_plan_pool_undo(op->facts, in, &undo);
     if (in->erasure_coding != NULL)
         atl_task_log(op->task, "creating the pools '%s' and '%s'", names.data, names.metadata);
     else
         atl_task_log(op->task, "creating pool '%s'", in->name);
-    code = do_or_undo(op, &script, &undo, err);
-    if (code == ATL_OK)
-        warn_about_shortage(op, names.data);
-    if (code != ATL_OK || (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL))
-        return code;
+    ATL_TRY(do_or_undo(op, &script, &undo, err));
+    warn_about_shortage(op, names.data);
+    if ((in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL))
+        return ATL_OK;
     return add_pool_storage(op, in, err);
 }
 
@@ -123,43 +116,36 @@ enum atl_code storage_ceph_add_pool(struct storage_ceph_op *op, const Atoll__Cep
 enum atl_code storage_ceph_create_pool(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__CreatePoolRequest *in = op->input;
-    enum atl_code code = storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_add_pool(op, in, false, err);
-    if (code == ATL_OK)
-        warn_about_risk(op, in->settings);
-    return code;
+    ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_add_pool(op, in, false, err));
+    warn_about_risk(op, in->settings);
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_update_pool(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__UpdatePoolRequest *in = op->input;
     struct storage_ceph_script script = {.arena = op->arena};
-    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
-    if (code == ATL_OK)
-        code = storage_ceph_plan_pool_update(op->facts, in, &script, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
+    ATL_TRY(storage_ceph_plan_pool_update(op->facts, in, &script, err));
     warn_about_risk(op, in->settings);
-    code = storage_ceph_do_all(op, &script, err);
-    if (code == ATL_OK && in->settings != NULL &&
+    ATL_TRY(storage_ceph_do_all(op, &script, err));
+    if (in->settings != NULL &&
         (in->settings->has_size || in->settings->has_min_size || in->settings->crush_rule != NULL))
         warn_about_shortage(op, in->name);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_destroy_pool(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__DestroyPoolRequest *in = op->input;
     struct storage_ceph_script script = {.arena = op->arena};
-    enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err);
-    if (code == ATL_OK)
-        code = storage_ceph_plan_pool_removal(
-            op->facts, in->name, !in->has_remove_ecprofile || in->remove_ecprofile, &script, err);
-    if (code == ATL_OK)
-        code = storage_ceph_do_all(op, &script, err);
-    if (code != ATL_OK || in->remove_storages)
-        return code != ATL_OK ? code : remove_storages(op, err);
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
+    ATL_TRY(storage_ceph_plan_pool_removal(op->facts, in->name,
+                                           !in->has_remove_ecprofile || in->remove_ecprofile, &script, err));
+    ATL_TRY(storage_ceph_do_all(op, &script, err));
+    if (in->remove_storages)
+        return remove_storages(op, err);
     for (size_t i = 0; i < op->work->n_storages; i++)
         atl_task_log(op->task, "storage '%s' has no pool now; remove it with 'atoll storage delete %s'",
                      op->work->storages[i], op->work->storages[i]);
@@ -224,9 +210,7 @@ static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *na
         pb_ceph_pool_settings_set_pg_num(pool.settings, i == 0                          ? pg_num
                                                         : pg_num / 4 > METADATA_PGS_MIN ? pg_num / 4
                                                                                         : METADATA_PGS_MIN);
-        const enum atl_code code = storage_ceph_plan_pool(op->facts, &pool, false, script, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_ceph_plan_pool(op->facts, &pool, false, script, err));
         storage_ceph_plan_pool_undo(op->facts, &pool, undo);
     }
     STORAGE_CEPH_ADD(script, "fs new", {"fs_name", .text = name}, {"metadata", .text = pools[1]},
@@ -246,27 +230,21 @@ enum atl_code storage_ceph_create_file_system(struct storage_ceph_op *op, struct
     struct storage_ceph_script script = {.arena = op->arena};
     struct storage_ceph_script undo = {.arena = op->arena};
     Atoll__Storage__V1__Config settings = pb_storage_config();
-    enum atl_code code = storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS | CEPH_TOPIC(FS_MAP), err);
-    if (code == ATL_OK)
-        code = plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, &undo, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_POOL_COMMANDS | CEPH_TOPIC(FS_MAP), err));
+    ATL_TRY(plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, &undo, err));
     atl_task_log(op->task, "creating the file system '%s' and its two pools", name);
-    code = do_or_undo(op, &script, &undo, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(do_or_undo(op, &script, &undo, err));
     storage_ceph_unlock(op);
-    code = storage_ceph_await(op,
-                              &(const struct storage_ceph_goal){CEPH_TOPIC(FS_MAP), is_served,
-                                                                STORAGE_CEPH_START_TIMEOUT, .name = name},
-                              err);
-    if (code != ATL_OK || !in->add_storage)
-        return code;
+    ATL_TRY(storage_ceph_await(op,
+                               &(const struct storage_ceph_goal){CEPH_TOPIC(FS_MAP), is_served,
+                                                                 STORAGE_CEPH_START_TIMEOUT, .name = name},
+                               err));
+    if (!in->add_storage)
+        return ATL_OK;
     pb_storage_config_set_fs_name(&settings, name);
     pb_storage_config_set_content(&settings, "backup,iso,vztmpl");
-    code = add_storage(op, name, "cephfs", &settings, err);
+    enum atl_code code = add_storage(op, name, "cephfs", &settings, err);
     if (code == ATL_OK)
         return code;
     atl_task_log(op->task, "the kernel cannot mount it, so the storage uses FUSE");
@@ -305,14 +283,11 @@ enum atl_code storage_ceph_destroy_file_system(struct storage_ceph_op *op, struc
                         in->name);
     STORAGE_CEPH_ADD(&script, "fs fail", {"fs_name", .text = in->name}, STORAGE_CEPH_SURE);
     STORAGE_CEPH_ADD(&script, "fs rm", {"fs_name", .text = in->name}, STORAGE_CEPH_SURE);
-    for (size_t i = 0; code == ATL_OK && in->remove_pools && i <= found->n_data_pools; i++)
-        code = storage_ceph_plan_pool_removal(
+    for (size_t i = 0; in->remove_pools && i <= found->n_data_pools; i++)
+        ATL_TRY(storage_ceph_plan_pool_removal(
             op->facts, i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool, true, &script,
-            err);
-    if (code == ATL_OK)
-        code = remove_storages(op, err);
-    if (code != ATL_OK)
-        return code;
+            err));
+    ATL_TRY(remove_storages(op, err));
     code = storage_ceph_do_all(op, &script, err);
     unmount_storages(op);
     return code;

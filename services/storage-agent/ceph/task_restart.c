@@ -50,13 +50,12 @@ static enum atl_code list_local(struct storage_ceph_op *op, const char *service,
                                 struct atl_error *err)
 {
     Atoll__Ceph__V1__Report *report = NULL;
-    const enum atl_code code =
-        storage_ceph_act(op, op->node, storage_ceph_order(op, "sync", NULL, NULL), &report, err);
-    for (size_t i = 0; code == ATL_OK && report->host != NULL && i < ATL_COUNT(kinds); i++)
+    ATL_TRY(storage_ceph_act(op, op->node, storage_ceph_order(op, "sync", NULL, NULL), &report, err));
+    for (size_t i = 0; report->host != NULL && i < ATL_COUNT(kinds); i++)
         add_daemons(op, report->host, kinds[i], service, ret_daemons);
-    if (code == ATL_OK && ret_daemons->count == 0 && service != NULL && !matches(service, "none"))
+    if (ret_daemons->count == 0 && service != NULL && !matches(service, "none"))
         return atl_fail(err, ATL_E_ABSENT, "service", "node %s has no daemon '%s'", op->node, service);
-    return code;
+    return ATL_OK;
 }
 
 /* --- the daemons of one node --- */
@@ -89,23 +88,23 @@ enum atl_code storage_ceph_switch(struct storage_ceph_op *op, struct atl_error *
     const char *verb = atl_task_parts(op->task)->type + strlen("srv");
     const bool asks = strcmp(verb, "start") != 0 && !in->force;
     struct daemons daemons = {0};
-    enum atl_code code = list_local(op, in->service, &daemons, err);
-    if (code == ATL_OK && asks)
-        code = storage_ceph_lock(op, err);
-    if (code == ATL_OK && asks)
-        code = check_stoppable(op, &daemons, err);
-    for (size_t i = 0; code == ATL_OK && i < daemons.count; i++) {
+    ATL_TRY(list_local(op, in->service, &daemons, err));
+    if (asks)
+        ATL_TRY(storage_ceph_lock(op, err));
+    if (asks)
+        ATL_TRY(check_stoppable(op, &daemons, err));
+    for (size_t i = 0; i < daemons.count; i++) {
         const struct daemon *daemon = &daemons.items[strcmp(verb, "stop") == 0 ? daemons.count - 1 - i : i];
         atl_task_log(op->task, "%s %s", verb, daemon->id);
         if (strcmp(verb, "stop") == 0 && strcmp(daemon->kind, "osd") == 0)
-            code = storage_ceph_stop_osd(op, op->node, daemon->name, err);
+            ATL_TRY(storage_ceph_stop_osd(op, op->node, daemon->name, err));
         else
-            code = storage_ceph_act(op, op->node, storage_ceph_order(op, verb, daemon->kind, daemon->name),
-                                    NULL, err);
+            ATL_TRY(storage_ceph_act(op, op->node, storage_ceph_order(op, verb, daemon->kind, daemon->name),
+                                     NULL, err));
     }
-    if (code == ATL_OK && asks) /* the next task must not get an answer from old reports */
+    if (asks) /* the next task must not get an answer from old reports */
         atl_task_pause(op->task, STORAGE_CEPH_REPORT_DELAY);
-    return code;
+    return ATL_OK;
 }
 
 /* --- rolling restarts --- */
@@ -210,14 +209,13 @@ static void choose_daemons(const struct storage_ceph_op *op, struct roll *roll)
 
 static enum atl_code run_roll(struct storage_ceph_op *op, struct roll *roll, struct atl_error *err)
 {
-    enum atl_code code = roll->is_dry ? ATL_OK : storage_ceph_lock(op, err);
-    if (code == ATL_OK)
-        code = storage_ceph_learn(&op->ceph, CEPH_FOR_RESTART, err);
-    if (code == ATL_OK && !roll->is_forced)
-        code = storage_ceph_check_sound(op->facts, err);
-    if (code != ATL_OK)
-        return code;
+    if (!roll->is_dry)
+        ATL_TRY(storage_ceph_lock(op, err));
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_FOR_RESTART, err));
+    if (!roll->is_forced)
+        ATL_TRY(storage_ceph_check_sound(op->facts, err));
     choose_daemons(op, roll);
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < roll->daemons.count; i++) {
         const struct daemon *daemon = &roll->daemons.items[i];
         atl_task_log(op->task, "restarting %s on %s", daemon->id, daemon->host->node);

@@ -16,11 +16,10 @@ static enum atl_code install_on(struct storage_ceph_op *op, const char *node, st
 {
     Atoll__Ceph__V1__Report *report = NULL;
     atl_task_log(op->task, "installing the packages on %s; apt logs to /var/log/apt there", node);
-    const enum atl_code code =
-        storage_ceph_act(op, node, storage_ceph_order(op, "install", NULL, NULL), &report, err);
-    if (code == ATL_OK && report->host != NULL && report->host->version != NULL)
+    ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "install", NULL, NULL), &report, err));
+    if (report->host != NULL && report->host->version != NULL)
         atl_task_log(op->task, "%s has Ceph %s", node, report->host->version);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_install(struct storage_ceph_op *op, struct atl_error *err)
@@ -49,10 +48,10 @@ static enum atl_code add_osd(struct setup_op *setup, const Atoll__Ceph__V1__Step
     job->layout = pb_ceph_layout_new(op->arena);
     job->layout->dev = step->target;
     pb_ceph_layout_set_encrypted(job->layout, setup->in->encrypted);
-    const enum atl_code code = storage_ceph_add_osds(op, step->node, job, &report, err);
-    if (code == ATL_OK && report->text != NULL)
+    ATL_TRY(storage_ceph_add_osds(op, step->node, job, &report, err));
+    if (report->text != NULL)
         atl_list_add(&setup->osds, report->text, op->arena);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code await_osds(struct setup_op *setup, struct atl_error *err)
@@ -68,9 +67,7 @@ static enum atl_code await_left_osds(struct storage_ceph_op *op, struct atl_erro
     struct atl_list ids = {0};
     struct atl_error cause = {0};
     json_object *osd = NULL;
-    const enum atl_code code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err));
     for (size_t i = 0; (osd = atl_json_at(storage_ceph_fact(op->facts, CEPH_OSD_MAP, "osds"), i)) != NULL;
          i++)
         if (atl_json_number(osd, "up_from") == 0)
@@ -95,11 +92,8 @@ static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_err
 {
     struct storage_ceph_op *op = setup->op;
     Atoll__Ceph__V1__CreatePoolRequest request = pb_ceph_create_pool_request();
-    enum atl_code code = await_osds(setup, err);
-    if (code == ATL_OK)
-        code = storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(await_osds(setup, err));
+    ATL_TRY(storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), err));
     const uint32_t pgs = storage_ceph_choose_pgs(
         atl_json_length(storage_ceph_fact(op->facts, CEPH_OSD_MAP, "osds")), setup->size);
     request.name = name;
@@ -176,10 +170,9 @@ static enum atl_code inspect_empty(struct storage_ceph_op *op, Atoll__Ceph__V1__
                                    struct atl_error *err)
 {
     Atoll__Ceph__V1__Report *report = NULL;
-    const enum atl_code code =
-        storage_ceph_act(op, (*host)->node, storage_ceph_order(op, "inspect", NULL, NULL), &report, err);
-    if (code != ATL_OK || report->host == NULL || report->host->node == NULL)
-        return code;
+    ATL_TRY(storage_ceph_act(op, (*host)->node, storage_ceph_order(op, "inspect", NULL, NULL), &report, err));
+    if (report->host == NULL || report->host->node == NULL)
+        return ATL_OK;
     *host = report->host;
     for (size_t i = 0; i < (*host)->n_daemons; i++)
         if (strncmp((*host)->daemons[i], "osd.", 4) == 0)
@@ -191,36 +184,34 @@ static enum atl_code inspect_empty(struct storage_ceph_op *op, Atoll__Ceph__V1__
 static enum atl_code remove_daemons(struct storage_ceph_op *op, const Atoll__Ceph__V1__Host *host,
                                     struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = host->n_daemons; code == ATL_OK && i > 0; i--) {
+    for (size_t i = host->n_daemons; i > 0; i--) {
         char *name = atl_arena_strdup(op->arena, host->daemons[i - 1]);
         const char *kind = strsep(&name, ".");
         atl_task_log(op->task, "removing %s from %s", host->daemons[i - 1], host->node);
-        code = storage_ceph_act(op, host->node, storage_ceph_order(op, "remove", kind, name), NULL, err);
+        ATL_TRY(storage_ceph_act(op, host->node, storage_ceph_order(op, "remove", kind, name), NULL, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_ceph_purge(struct storage_ceph_op *op, struct atl_error *err)
 {
     static const char *const files[] = {STORAGE_CEPH_CONF, STORAGE_CEPH_KEYRING, STORAGE_CEPH_MON_KEYRING};
     const struct storage_ceph_facts *facts = op->facts;
-    enum atl_code code = storage_ceph_lock(op, err);
-    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++)
-        code = inspect_empty(op, &facts->hosts[i], err);
-    if (code == ATL_OK && storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
+    ATL_TRY(storage_ceph_lock(op, err));
+    for (size_t i = 0; i < facts->host_count; i++)
+        ATL_TRY(inspect_empty(op, &facts->hosts[i], err));
+    if (storage_ceph_learn(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
         atl_json_length(storage_ceph_fact(facts, CEPH_OSD_MAP, "osds")) > 0)
         return atl_fail(err, ATL_E_STATE, NULL, "Ceph still has OSDs; destroy them first");
-    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++)
-        code = remove_daemons(op, facts->hosts[i], err);
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(files); i++)
-        code = storage_ceph_write_file(op, files[i], NULL, err);
-    for (size_t i = 0; code == ATL_OK && i < facts->host_count; i++) {
+    for (size_t i = 0; i < facts->host_count; i++)
+        ATL_TRY(remove_daemons(op, facts->hosts[i], err));
+    for (size_t i = 0; i < ATL_COUNT(files); i++)
+        ATL_TRY(storage_ceph_write_file(op, files[i], NULL, err));
+    for (size_t i = 0; i < facts->host_count; i++) {
         const char *node = facts->hosts[i]->node;
-        code = storage_ceph_act(op, node, storage_ceph_order(op, "purge", NULL, NULL), NULL, err);
-        if (code == ATL_OK)
-            code = storage_ceph_write_file(op, atl_arena_format(op->arena, STORAGE_CEPH_HOSTS "%s", node),
-                                           NULL, err);
+        ATL_TRY(storage_ceph_act(op, node, storage_ceph_order(op, "purge", NULL, NULL), NULL, err));
+        ATL_TRY(storage_ceph_write_file(op, atl_arena_format(op->arena, STORAGE_CEPH_HOSTS "%s", node), NULL,
+                                        err));
     }
-    return code;
+    return ATL_OK;
 }

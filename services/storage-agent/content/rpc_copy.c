@@ -37,12 +37,11 @@ static enum atl_code check_privileges(struct storage_job *job, const struct stor
 {
     if (!is_disk(&job->volume))
         return require_privilege(job, target->storage, "Datastore.AllocateTemplate");
-    enum atl_code code = require_privilege(job, target->storage, "Datastore.AllocateSpace");
-    if (code == ATL_OK)
-        code = storage_job_may_see(job, target, &job->err);
-    if (code == ATL_OK && job->volume.vmid != target->vmid)
-        code = require_privilege(job, job->volume.storage, "Datastore.Allocate");
-    return code;
+    ATL_TRY(require_privilege(job, target->storage, "Datastore.AllocateSpace"));
+    ATL_TRY(storage_job_may_see(job, target, &job->err));
+    if (job->volume.vmid != target->vmid)
+        ATL_TRY(require_privilege(job, job->volume.storage, "Datastore.Allocate"));
+    return ATL_OK;
 }
 
 static enum atl_code check_target(struct storage_job *job, const struct storage_definition *storage,
@@ -75,15 +74,10 @@ static enum atl_code plan_copy(struct storage_job *job, Atoll__Storage__V1__Copy
     spec->target = in->target[strcspn(in->target, ":/")] == ':'
                        ? in->target
                        : atl_arena_format(&job->arena, "%s:%s", job->volume.storage, in->target);
-    enum atl_code code = storage_volume_parse(spec->target, "target", &target, &job->err);
-    if (code == ATL_OK)
-        code = check_privileges(job, &target);
-    if (code == ATL_OK)
-        code = storage_config_require(&job->config, target.storage, &storage, &job->err);
-    if (code == ATL_OK)
-        code = storage_check_usable(storage, node, STORAGE_CONTENTS, "target", &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_volume_parse(spec->target, "target", &target, &job->err));
+    ATL_TRY(check_privileges(job, &target));
+    ATL_TRY(storage_config_require(&job->config, target.storage, &storage, &job->err));
+    ATL_TRY(storage_check_usable(storage, node, STORAGE_CONTENTS, "target", &job->err));
     if (strcmp(node, job->agent->node) != 0 &&
         !(storage->shared && storage_is_on_node(storage, job->agent->node)))
         spec->target_node = in->target_node;

@@ -20,9 +20,7 @@ static enum atl_code read_snippet(struct storage_job *job, Atoll__Storage__V1__S
     ATL_CLOSE_AT_EXIT int fd = -1;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct stat about;
-    enum atl_code code = job->driver->open(job->storage, &job->volume, &fd, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(job->driver->open(job->storage, &job->volume, &fd, &job->err));
     atl_buf_text(&text, "");
     if (fstat(fd, &about) != 0 || !atl_fs_read_fd(fd, SNIPPET_MAX, &text) || strlen(text.data) != text.length)
         return atl_fail(&job->err, ATL_E_STATE, "filename",
@@ -45,10 +43,9 @@ static enum atl_code replace_snippet(struct storage_job *job,
                                      const Atoll__Storage__V1__WriteSnippetRequest *in)
 {
     struct storage_slot slot;
-    enum atl_code code = job->driver->receive(job->storage, &slot, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(job->driver->receive(job->storage, &slot, &job->err));
     slot.volume = job->volume;
+    enum atl_code code = ATL_OK;
     if (!atl_write_all(slot.fd, in->text, strlen(in->text)) ||
         files_fchmod(slot.fd, in->executable ? 0750 : 0640) != 0)
         code = atl_fail(&job->err, ATL_E_IO, NULL, "cannot write the snippet: %s", strerror(errno));

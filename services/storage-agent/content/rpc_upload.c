@@ -421,9 +421,7 @@ static enum atl_code offer_stream(struct storage_job *job, struct stream *stream
     struct atl_stream_server *server = NULL;
     struct atl_stream_offer where;
     int pair[2];
-    enum atl_code code = atl_stream_listen(storage_address(job->agent), &server, &where, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_stream_listen(storage_address(job->agent), &server, &where, &job->err));
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) < 0) {
         atl_stream_server_close(&server);
         return atl_fail(&job->err, ATL_E_LIMIT, NULL, "cannot create a socket pair: %s", strerror(errno));

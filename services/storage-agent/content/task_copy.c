@@ -78,10 +78,7 @@ static enum atl_code copy_disk(struct copy_op *op, const char **ret_volid, struc
     request.name = op->target.file;
     pb_storage_copy_volume_request_set_purpose(&request, purpose_of(op));
     pb_storage_copy_volume_request_set_format(&request, storage_format_to_text(op->target.format));
-    const enum atl_code code =
-        call_agent(op, NULL, &atl_rpc_storage_v1_Volumes_Copy, &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_agent(op, NULL, &atl_rpc_storage_v1_Volumes_Copy, &request.base, &output, err));
     const Atoll__Storage__V1__VolumeJob *started = (const void *)output;
     *ret_volid = started->volid;
     return wait_for_job(op, started->job, err);
@@ -100,10 +97,8 @@ static enum atl_code send_to_receiver(struct copy_op *op, const Atoll__Storage__
     request.volid = op->job->volid;
     request.offer = receiver->offer;
     request.target_storage = op->target.storage;
-    const enum atl_code code =
-        call_agent(op, NULL, &atl_rpc_storage_v1_Volumes_Send, &request.base, &output, err);
-    return code == ATL_OK ? wait_for_job(op, ((const Atoll__Storage__V1__SendReply *)output)->job, err)
-                          : code;
+    ATL_TRY(call_agent(op, NULL, &atl_rpc_storage_v1_Volumes_Send, &request.base, &output, err));
+    return wait_for_job(op, ((const Atoll__Storage__V1__SendReply *)output)->job, err);
 }
 
 static enum atl_code send_disk(struct copy_op *op, struct atl_error *err)
@@ -117,12 +112,10 @@ static enum atl_code send_disk(struct copy_op *op, struct atl_error *err)
     pb_storage_receive_request_set_used_bytes(&request, op->info.used_bytes);
     pb_storage_receive_request_set_purpose(&request, purpose_of(op));
     pb_storage_receive_request_set_format(&request, storage_format_to_text(op->target.format));
-    enum atl_code code = call_agent(op, op->job->target_node, &atl_rpc_storage_v1_Volumes_Receive,
-                                    &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call_agent(op, op->job->target_node, &atl_rpc_storage_v1_Volumes_Receive, &request.base, &output,
+                       err));
     const Atoll__Storage__V1__ReceiveReply *receiver = (const void *)output;
-    code = send_to_receiver(op, receiver, err);
+    enum atl_code code = send_to_receiver(op, receiver, err);
     if (code != ATL_OK)
         cancel_job(op, op->job->target_node, receiver->job);
     return code;
@@ -133,17 +126,16 @@ static enum atl_code send_disk(struct copy_op *op, struct atl_error *err)
 static enum atl_code copy_bytes(struct copy_op *op, int from, int to, struct atl_error *err)
 {
     uint8_t *block = atl_arena_alloc(op->arena, STORAGE_STREAM_BLOCK_BYTES);
-    enum atl_code code = ATL_OK;
-    for (uint64_t done = 0; code == ATL_OK;) {
+    for (uint64_t done = 0;;) {
         const ssize_t got = atl_read_all(from, block, STORAGE_STREAM_BLOCK_BYTES);
         if (got < 0 || !atl_write_all(to, block, (size_t)got))
             return storage_folder_copy_fail(err, op->source.name);
         if (got == 0)
             break;
         done += (uint64_t)got;
-        code = storage_meter_report(&op->meter, done, err);
+        ATL_TRY(storage_meter_report(&op->meter, done, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The commit would replace a file. */
@@ -158,19 +150,14 @@ static enum atl_code copy_file(struct copy_op *op, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int from = -1;
     struct storage_slot slot = {.fd = -1};
-    enum atl_code code = op->to.driver->activate(op->to.storage, err);
-    if (code == ATL_OK)
-        code = check_free(op, err);
-    if (code == ATL_OK)
-        code = op->from.driver->open(op->from.storage, &op->source, &from, err);
-    if (code == ATL_OK)
-        code = op->to.driver->begin_download(op->to.storage, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(op->to.driver->activate(op->to.storage, err));
+    ATL_TRY(check_free(op, err));
+    ATL_TRY(op->from.driver->open(op->from.storage, &op->source, &from, err));
+    ATL_TRY(op->to.driver->begin_download(op->to.storage, &slot, err));
     slot.volume = op->target;
     op->meter.total_bytes = (uint64_t)lseek(from, 0, SEEK_END);
-    code = lseek(from, 0, SEEK_SET) == 0 ? copy_bytes(op, from, slot.fd, err)
-                                         : storage_folder_copy_fail(err, op->source.name);
+    enum atl_code code = lseek(from, 0, SEEK_SET) == 0 ? copy_bytes(op, from, slot.fd, err)
+                                                       : storage_folder_copy_fail(err, op->source.name);
     if (code == ATL_OK)
         code = check_free(op, err);
     if (code == ATL_OK)
@@ -182,16 +169,12 @@ static enum atl_code copy_file(struct copy_op *op, struct atl_error *err)
 static enum atl_code find_ends(struct copy_op *op, struct atl_error *err)
 {
     struct atl_task *task = op->meter.task;
-    enum atl_code code = storage_volume_parse(op->job->volid, "volume", &op->source, err);
-    if (code == ATL_OK)
-        code = storage_volume_parse(op->job->target, "target", &op->target, err);
-    if (code == ATL_OK)
-        code = storage_task_target(task, op->job->storage_cfg, op->source.storage, op->arena, &op->from, err);
-    if (code == ATL_OK)
-        code = storage_task_target(task, op->job->storage_cfg, op->target.storage, op->arena, &op->to, err);
-    if (code == ATL_OK)
-        code = op->from.driver->activate(op->from.storage, err);
-    return code == ATL_OK ? op->from.driver->inspect(op->from.storage, &op->source, &op->info, err) : code;
+    ATL_TRY(storage_volume_parse(op->job->volid, "volume", &op->source, err));
+    ATL_TRY(storage_volume_parse(op->job->target, "target", &op->target, err));
+    ATL_TRY(storage_task_target(task, op->job->storage_cfg, op->source.storage, op->arena, &op->from, err));
+    ATL_TRY(storage_task_target(task, op->job->storage_cfg, op->target.storage, op->arena, &op->to, err));
+    ATL_TRY(op->from.driver->activate(op->from.storage, err));
+    return op->from.driver->inspect(op->from.storage, &op->source, &op->info, err);
 }
 
 enum atl_code storage_copy_task(struct atl_task *task, const uint8_t *spec, size_t size,
@@ -205,15 +188,12 @@ enum atl_code storage_copy_task(struct atl_task *task, const uint8_t *spec, size
     if (op.job == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     const char *volid = op.job->target;
-    enum atl_code code = find_ends(&op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_ends(&op, err));
     op.meter.total_bytes = op.info.size_bytes > 0 ? op.info.size_bytes : op.info.used_bytes;
     if (op.job->target_node != NULL)
-        code = send_disk(&op, err);
+        ATL_TRY(send_disk(&op, err));
     else
-        code = op.target.vmid != 0 ? copy_disk(&op, &volid, err) : copy_file(&op, err);
-    if (code == ATL_OK)
-        atl_task_log(task, "copied '%s' to '%s'", op.job->volid, volid);
-    return code;
+        ATL_TRY(op.target.vmid != 0 ? copy_disk(&op, &volid, err) : copy_file(&op, err));
+    atl_task_log(task, "copied '%s' to '%s'", op.job->volid, volid);
+    return ATL_OK;
 }

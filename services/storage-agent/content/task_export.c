@@ -20,17 +20,16 @@ static enum atl_code write_stream(struct storage_stream *stream, uint64_t size_b
                                   struct atl_error *err)
 {
     const uint64_t header = htole64(size_bytes);
-    enum atl_code code = write_out(stream, &header, sizeof header, err);
-    for (uint64_t done = 0; code == ATL_OK;) {
+    ATL_TRY(write_out(stream, &header, sizeof header, err));
+    for (uint64_t done = 0;;) {
         const ssize_t got = atl_read_all(from, stream->block, STORAGE_STREAM_BLOCK_BYTES);
         if (got <= 0)
             return got == 0 ? ATL_OK : storage_folder_copy_fail(err, stream->volume.name);
         done += (uint64_t)got;
-        code = write_out(stream, stream->block, (size_t)got, err);
-        if (code == ATL_OK)
-            code = storage_stream_report(stream, done, err);
+        ATL_TRY(write_out(stream, stream->block, (size_t)got, err));
+        ATL_TRY(storage_stream_report(stream, done, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code export_folder(struct storage_stream *stream, int folder, uint64_t size_bytes,
@@ -38,10 +37,8 @@ static enum atl_code export_folder(struct storage_stream *stream, int folder, ui
 {
     struct storage_archive *archive = NULL;
     int from = -1;
-    enum atl_code code = storage_archive_pack(folder, NULL, &archive, &from, err);
-    if (code != ATL_OK)
-        return code;
-    code = write_stream(stream, size_bytes, from, err);
+    ATL_TRY(storage_archive_pack(folder, NULL, &archive, &from, err));
+    enum atl_code code = write_stream(stream, size_bytes, from, err);
     const enum atl_code packed = storage_archive_end(&archive, code == ATL_OK ? err : NULL);
     return code == ATL_OK ? packed : code;
 }
@@ -61,9 +58,7 @@ static enum atl_code export_file(struct storage_stream *stream, int from, uint64
 static enum atl_code convert_to_raw(const struct storage_stream *stream, const struct storage_source *source,
                                     struct storage_slot *slot, struct atl_error *err)
 {
-    const enum atl_code code = stream->target.driver->begin_download(stream->target.storage, slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(stream->target.driver->begin_download(stream->target.storage, slot, err));
     const char *backing =
         source->base_fd < 0
             ? ""
@@ -93,17 +88,18 @@ static enum atl_code export_image(struct storage_stream *stream, const struct st
     struct storage_slot slot = {.fd = -1};
     struct storage_image image = {0};
     atomic_uint progress = 0;
-    enum atl_code code =
-        stream->format != STORAGE_RAW ? storage_read_image(source->fd, stream->format, &image, err) : ATL_OK;
-    if (code != ATL_OK || (!converts && !image.has_external_files))
-        return code == ATL_OK ? export_file(stream, source->fd, size_bytes, err) : code;
+    if (stream->format != STORAGE_RAW)
+        ATL_TRY(storage_read_image(source->fd, stream->format, &image, err));
+    if (!converts && !image.has_external_files)
+        return export_file(stream, source->fd, size_bytes, err);
     if (converts ? driver->begin_download == NULL : (source->base_fd < 0 || driver->flatten == NULL))
         return atl_fail(err, ATL_E_INVALID, "format",
                         "cannot export '%s' as %s; copy it to a raw volume first", stream->volume.name,
                         stream->job->format);
-    code = converts ? convert_to_raw(stream, source, &slot, err)
-                    : driver->flatten(stream->target.storage, &stream->volume,
-                                      &(const struct storage_folder_copy){.progress = &progress}, &slot, err);
+    enum atl_code code =
+        converts ? convert_to_raw(stream, source, &slot, err)
+                 : driver->flatten(stream->target.storage, &stream->volume,
+                                   &(const struct storage_folder_copy){.progress = &progress}, &slot, err);
     if (code == ATL_OK)
         code = export_file(stream, slot.fd, size_bytes, err);
     driver->discard(stream->target.storage, &slot);

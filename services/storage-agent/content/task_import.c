@@ -44,9 +44,7 @@ static enum atl_code feed_archive(struct storage_stream *stream, int to, struct 
     uint64_t last_zeros = 0;
     size_t size = 1;
     for (uint64_t done = 0; size > 0; done += size) {
-        const enum atl_code code = read_block(stream, done, &size, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_block(stream, done, &size, err));
         const size_t zeros = count_last_zeros(stream->block, size);
         last_zeros = zeros == size ? last_zeros + zeros : zeros;
         if (!atl_write_all(to, stream->block, size))
@@ -60,10 +58,8 @@ static enum atl_code import_folder(struct storage_stream *stream, const struct s
 {
     struct storage_archive *archive = NULL;
     int to = -1;
-    enum atl_code code = storage_archive_unpack(slot->fd, NULL, &archive, &to, err);
-    if (code != ATL_OK)
-        return code;
-    code = feed_archive(stream, to, err);
+    ATL_TRY(storage_archive_unpack(slot->fd, NULL, &archive, &to, err));
+    enum atl_code code = feed_archive(stream, to, err);
     const enum atl_code unpacked = storage_archive_end(&archive, code == ATL_OK ? err : NULL);
     return code == ATL_OK ? unpacked : code;
 }
@@ -89,9 +85,7 @@ static enum atl_code write_data(struct storage_stream *stream, const struct stor
     uint64_t done = 0;
     stream->meter.total_bytes = is_raw ? size_bytes : 0;
     for (size_t size = 1; size > 0; done += size) {
-        const enum atl_code code = read_block(stream, done, &size, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_block(stream, done, &size, err));
         if (is_raw && done + size > size_bytes)
             return atl_fail(err, ATL_E_INVALID, NULL, "the stream has more than its %" PRIu64 " bytes",
                             size_bytes);
@@ -112,9 +106,7 @@ static enum atl_code check_image(const struct storage_stream *stream, const stru
 {
     struct storage_image image = {0};
     struct atl_error cause = {0};
-    const enum atl_code code = storage_read_image(slot->fd, stream->format, &image, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_read_image(slot->fd, stream->format, &image, err));
     if (image.has_external_files)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the image depends on another file; flatten it with qemu-img convert first");
@@ -133,8 +125,8 @@ static enum atl_code import_image(struct storage_stream *stream, const struct st
     if (stream->format != STORAGE_RAW && slot->device_bytes != 0)
         return atl_fail(err, ATL_E_INVALID, "format", "storage '%s' imports only raw+size",
                         slot->volume.storage);
-    const enum atl_code code = write_data(stream, slot, size_bytes, err);
-    return code == ATL_OK && stream->format != STORAGE_RAW ? check_image(stream, slot, err) : code;
+    ATL_TRY(write_data(stream, slot, size_bytes, err));
+    return stream->format != STORAGE_RAW ? check_image(stream, slot, err) : ATL_OK;
 }
 
 /* --- the volume --- */

@@ -19,9 +19,7 @@ static enum atl_code relay(struct storage_stream *stream, int from, int to, stru
             return atl_fail(err, ATL_E_IO, NULL, "cannot %s the stream: %s", got < 0 ? "read" : "write",
                             strerror(errno));
         done += (uint64_t)got;
-        const enum atl_code code = storage_stream_report(stream, done, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_stream_report(stream, done, err));
     }
 }
 
@@ -32,9 +30,8 @@ static enum atl_code export_snapshot(struct storage_stream *stream, const char *
                                 .call = {.volume = stream->volume.file,
                                          .snapshot = snapshot,
                                          .with_snapshots = stream->job->with_snapshots}};
-    const enum atl_code code = storage_pump_start(&pump, "export", true, err);
-    return code == ATL_OK ? storage_pump_end(&pump, relay(stream, pump.fd, stream->fd, err), false, err)
-                          : code;
+    ATL_TRY(storage_pump_start(&pump, "export", true, err));
+    return storage_pump_end(&pump, relay(stream, pump.fd, stream->fd, err), false, err);
 }
 
 enum atl_code storage_export_native(struct storage_stream *stream, struct atl_error *err)
@@ -54,11 +51,11 @@ static enum atl_code drop_snapshots(const struct storage_stream *stream, const c
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    enum atl_code code = device_describe(stream->target.storage, draft, stream->arena, &found, err);
-    for (size_t i = 0; code == ATL_OK && i < found->n_snapshots; i++)
+    ATL_TRY(device_describe(stream->target.storage, draft, stream->arena, &found, err));
+    for (size_t i = 0; i < found->n_snapshots; i++)
         if (!stream->job->with_snapshots || storage_snapshot_is_hidden(found->snapshots[i]))
-            code = device_drop_snapshot(stream->target.storage, draft, found->snapshots[i], err);
-    return code;
+            ATL_TRY(device_drop_snapshot(stream->target.storage, draft, found->snapshots[i], err));
+    return ATL_OK;
 }
 
 enum atl_code storage_import_native(struct storage_stream *stream, const struct storage_slot *slot,
@@ -68,10 +65,8 @@ enum atl_code storage_import_native(struct storage_stream *stream, const struct 
                                 .call = {.volume = slot->temporary,
                                          .snapshot = stream->job->snapshot,
                                          .folder = slot->volume.format == STORAGE_SUBVOL}};
-    enum atl_code code = storage_pump_start(&pump, "import", false, err);
-    if (code != ATL_OK)
-        return code;
-    code = relay(stream, stream->fd, pump.fd, err);
+    ATL_TRY(storage_pump_start(&pump, "import", false, err));
+    enum atl_code code = relay(stream, stream->fd, pump.fd, err);
     code = storage_pump_end(&pump, code, code == ATL_E_IO, err);
     return code == ATL_OK ? drop_snapshots(stream, slot->temporary, err) : code;
 }

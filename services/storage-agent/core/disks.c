@@ -96,9 +96,7 @@ enum atl_code storage_place_check_unused(const struct storage_place *place, cons
         if ((!storage->shared && !storage_is_on_node(storage, place->node)) ||
             !holds_storage(place, storage, uses->arena))
             continue;
-        const enum atl_code code = storage_check_may_delete(storage, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_check_may_delete(storage, err));
     }
     return ATL_OK;
 }

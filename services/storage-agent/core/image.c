@@ -53,10 +53,9 @@ static enum atl_code read_qcow2(const uint8_t *head, size_t size, struct storage
     else if (be64(head + 8) != 0 && be64(head + 8) < size && be32(head + 16) < sizeof image.backing &&
              be32(head + 16) <= size - be64(head + 8))
         memcpy(image.backing, head + be64(head + 8), be32(head + 16));
-    enum atl_code code = check_size(image.size_bytes, err);
-    if (code == ATL_OK)
-        *ret_image = image;
-    return code;
+    ATL_TRY(check_size(image.size_bytes, err));
+    *ret_image = image;
+    return ATL_OK;
 }
 
 enum { VMDK_PARENT_END = 21 * 512 };
@@ -89,10 +88,9 @@ static enum atl_code read_vmdk(const uint8_t *head, size_t size, struct storage_
                     contains_text(descriptor, length, "streamOptimized");
     image.has_external_files = !is_whole || contains_text(descriptor, length, "parentFileNameHint") ||
                                contains_text(head, searched, "parentFileNameHint");
-    enum atl_code code = check_size(image.size_bytes, err);
-    if (code == ATL_OK)
-        *ret_image = image;
-    return code;
+    ATL_TRY(check_size(image.size_bytes, err));
+    *ret_image = image;
+    return ATL_OK;
 }
 
 static enum atl_code read_vdi(const uint8_t *head, size_t size, struct storage_image *ret_image,
@@ -104,10 +102,9 @@ static enum atl_code read_vdi(const uint8_t *head, size_t size, struct storage_i
     uint32_t type = (uint32_t)le64(head + 76);
     struct storage_image image = {.size_bytes = le64(head + 368),
                                   .has_external_files = type != DYNAMIC && type != FIXED};
-    enum atl_code code = check_size(image.size_bytes, err);
-    if (code == ATL_OK)
-        *ret_image = image;
-    return code;
+    ATL_TRY(check_size(image.size_bytes, err));
+    *ret_image = image;
+    return ATL_OK;
 }
 
 /* QEMU reads a differencing VHD without its parent and reports no error. */
@@ -120,10 +117,9 @@ static enum atl_code read_vhd(const uint8_t *head, size_t size, struct storage_i
     uint32_t type = be32(head + 60);
     struct storage_image image = {.size_bytes = be64(head + 48),
                                   .has_external_files = type != FIXED && type != DYNAMIC};
-    enum atl_code code = check_size(image.size_bytes, err);
-    if (code == ATL_OK)
-        *ret_image = image;
-    return code;
+    ATL_TRY(check_size(image.size_bytes, err));
+    *ret_image = image;
+    return ATL_OK;
 }
 
 enum atl_code storage_image_read(enum storage_format format, const void *head, size_t size,

@@ -121,11 +121,8 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
     atl_assert(options->vmid >= STORAGE_VMID_MIN);
     struct storage_plan plan = {0};
     enum storage_format format = STORAGE_RAW;
-    enum atl_code code = choose_format(storage, options, &format, err);
-    if (code == ATL_OK)
-        code = plan_size(options, format, &plan.size_bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(choose_format(storage, options, &format, err));
+    ATL_TRY(plan_size(options, format, &plan.size_bytes, err));
     char file[STORAGE_FILE_MAX];
     const char *ending = storage_format_to_text(format);
     enum storage_format named;
@@ -146,9 +143,7 @@ enum atl_code storage_plan_alloc(const struct storage_definition *storage,
                                           .is_plain = storage_access_of(storage) == STORAGE_DEVICES};
     if (!plan.next_free) {
         if (!options->takes_base || !adapt_base_name(&plan.volume, file))
-            code = check_name(file, options->vmid, format, err);
-        if (code != ATL_OK)
-            return code;
+            ATL_TRY(check_name(file, options->vmid, format, err));
         if (!name_volume(&plan.volume, file))
             return atl_fail(err, ATL_E_INVALID, "filename", "'%s' is not a valid volume name", options->name);
     }

@@ -128,10 +128,10 @@ enum atl_code storage_probe(const struct storage_ends *ends, const char *name,
         return ATL_OK;
     }
     bool vhd = is_fixed_vhd(ends);
-    enum atl_code code = vhd ? ATL_OK : check_raw(ends, name, err);
-    if (code == ATL_OK)
-        *ret_format = vhd ? STORAGE_VHD : STORAGE_RAW;
-    return code;
+    if (!vhd)
+        ATL_TRY(check_raw(ends, name, err));
+    *ret_format = vhd ? STORAGE_VHD : STORAGE_RAW;
+    return ATL_OK;
 }
 
 bool storage_path_is_guest_disk(const char *path, enum storage_format *ret_format)

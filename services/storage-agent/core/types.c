@@ -320,12 +320,8 @@ enum atl_code storage_config_change(const struct storage_config *config,
                                     const struct storage_change *change)
 {
     const struct storage_definition *storage = NULL;
-    enum atl_code code = storage_config_require(config, request->storage, &storage, change->err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_digest_check(config->digest, request->digest, change->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_config_require(config, request->storage, &storage, change->err));
+    ATL_TRY(atl_digest_check(config->digest, request->digest, change->err));
     const struct storage_type *type = storage->type;
     if (type == NULL || type->keys == NULL)
         return atl_fail(change->err, ATL_E_UNIMPLEMENTED, NULL, "storage type '%s' is not implemented",
@@ -356,9 +352,7 @@ enum atl_code storage_config_remove(const struct storage_config *config, const c
                                     const struct storage_change *change)
 {
     const struct storage_definition *storage = NULL;
-    enum atl_code code = storage_config_require(config, id, &storage, change->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_config_require(config, id, &storage, change->err));
     size_t at = (size_t)(storage - config->storages);
     atl_sections_encode(&atl_msg_storage_v1_Entry, "type", "storage", config->sections, at, change->ret_text);
     atl_sections_encode(&atl_msg_storage_v1_Entry, "type", "storage", config->sections + at + 1,

@@ -379,9 +379,7 @@ enum atl_code storage_volume_parse(const char *text, const char *field, struct s
         return atl_fail(err, ATL_E_INVALID, field, "unable to parse volume ID '%s', expected STORAGE:NAME",
                         text);
     struct storage_volume volume;
-    enum atl_code code = storage_volume_parse_name(colon + 1, field, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_volume_parse_name(colon + 1, field, &volume, err));
     memcpy(volume.storage, text, (size_t)(colon - text));
     volume.storage[colon - text] = '\0';
     *ret_volume = volume;

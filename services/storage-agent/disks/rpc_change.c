@@ -58,10 +58,8 @@ static struct atl_list list_nodes(struct storage_job *job)
 static enum atl_code plan_storage(struct storage_job *job, const struct storage_place *place, bool removes)
 {
     static const char *const allocate[] = {"Datastore.Allocate", NULL};
-    const enum atl_code code = atl_authorizer_require(
-        job->agent->authorizer, atl_request_principal(job->request), "/storage", allocate, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/storage",
+                                   allocate, &job->err));
     if (!removes)
         return storage_place_plan_add(place, &job->config, &job->arena, job->extra, &job->err);
     storage_place_plan_removal(place, &job->config, list_nodes(job), &job->arena, job->extra);

@@ -42,8 +42,8 @@ static enum atl_code stop_following(struct atl_task *task, Atoll__Disk__V1__Job 
     if (strcmp(atl_task_parts(task)->type, "zfsscrub") != 0)
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped; ZFS completes its work");
     pb_disk_job_set_action(job, "stop-scrub");
-    const enum atl_code code = storage_disks_send(job, false, arena, &report, err);
-    return code != ATL_OK ? code : atl_fail(err, ATL_E_CANCELLED, NULL, "the scrub was stopped");
+    ATL_TRY(storage_disks_send(job, false, arena, &report, err));
+    return atl_fail(err, ATL_E_CANCELLED, NULL, "the scrub was stopped");
 }
 
 static enum atl_code judge_pool(struct atl_task *task, const Atoll__Disk__V1__PoolStatus *pool,
@@ -75,9 +75,9 @@ static enum atl_code follow_pool(struct atl_task *task, const char *name, struct
         (void)atl_wait_sleep(POLL_PERIOD, NULL);
         if (atl_task_stopped(task))
             return stop_following(task, &job, &arena, err);
-        const enum atl_code code = storage_disks_send(&job, false, &arena, &report, err);
-        if (code != ATL_OK || report->pool == NULL)
-            return code;
+        ATL_TRY(storage_disks_send(&job, false, &arena, &report, err));
+        if (report->pool == NULL)
+            return ATL_OK;
         idle = report->pool->has_progress ? 0 : idle + 1;
         if (idle == 2)
             return judge_pool(task, report->pool, err);
@@ -121,9 +121,7 @@ enum atl_code storage_disks_task(struct atl_task *task, const uint8_t *spec, siz
     storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     for (size_t i = 0; i < work->n_disks; i++)
         log_disk(task, work->disks[i]);
-    const enum atl_code code = storage_disks_send(work->job, !scrubs, &arena, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_disks_send(work->job, !scrubs, &arena, &report, err));
     if (report->warning != NULL)
         atl_task_warn(task, "%s", report->warning);
     return scrubs || work->job->member != NULL ? follow_pool(task, work->job->name, err)

@@ -29,11 +29,11 @@ enum atl_code storage_read_sources(const struct storage_agent *agent, struct atl
     const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCES_FILE);
     const size_t size = file != NULL ? file->size : 0;
     const struct atl_file *passwords = atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCE_PASSWORDS);
-    const enum atl_code code = storage_sources_read(
-        storage_catalogue_text, size > 0 ? (const char *)file->bytes : "", size, arena, ret_sources, err);
-    if (code == ATL_OK && passwords != NULL)
+    ATL_TRY(storage_sources_read(storage_catalogue_text, size > 0 ? (const char *)file->bytes : "", size,
+                                 arena, ret_sources, err));
+    if (passwords != NULL)
         storage_sources_add_passwords(ret_sources, passwords->bytes, arena);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request, const char *field,
@@ -43,17 +43,13 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
     const char *arch = request->arch != NULL ? request->arch : "amd64";
     struct storage_reference reference;
     struct storage_volume volume;
-    enum atl_code code = storage_reference_parse(request->reference, field, arena, &reference, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_reference_parse(request->reference, field, arena, &reference, err));
     const char *file =
         request->filename != NULL ? request->filename : storage_reference_file(&reference, arch, arena);
     const char *ending = strrchr(file, '.');
     if (ending == NULL || strcmp(ending, ".tar") != 0)
         file = atl_arena_format(arena, "%s.tar", file);
-    code = storage_upload_name(STORAGE_VZTMPL, file, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_upload_name(STORAGE_VZTMPL, file, &volume, err));
     Atoll__Image__V1__DownloadJob *job = pb_image_download_job_new(arena);
     job->volid = atl_arena_format(arena, "%s:%s", request->storage, volume.name);
     job->fetch = pb_image_fetch_new(arena);

@@ -31,10 +31,9 @@ static enum atl_code try_storage(struct storage_job *job, const struct storage_d
     if (!wish->is_allowed[storage - job->config.storages])
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/storage/%s, %s)", storage->id,
                         wish->privilege);
-    enum atl_code code = storage_check_usable(storage, job->agent->node, wish->content, wish->field, err);
-    if (code == ATL_OK)
-        code = storage_driver_require(storage, &driver, err);
-    return code == ATL_OK ? driver->activate(storage, err) : code;
+    ATL_TRY(storage_check_usable(storage, job->agent->node, wish->content, wish->field, err));
+    ATL_TRY(storage_driver_require(storage, &driver, err));
+    return driver->activate(storage, err);
 }
 
 /* Returns the storage of the wish, or else the first one that fits. Returns NULL after an error. */

@@ -18,10 +18,10 @@ static enum atl_code read_for_caller(struct storage_agent *agent, struct atl_req
                                      struct storage_sources *ret_sources, struct atl_error *err)
 {
     static const char *const modify[] = {"Sys.Modify", NULL};
-    const enum atl_code code = read_sources(agent, request, ret_sources, err);
-    if (code != ATL_OK || atl_authorizer_require(agent->authorizer, atl_request_principal(request), "/",
-                                                 modify, NULL) == ATL_OK)
-        return code;
+    ATL_TRY(read_sources(agent, request, ret_sources, err));
+    if (atl_authorizer_require(agent->authorizer, atl_request_principal(request), "/", modify, NULL) ==
+        ATL_OK)
+        return ATL_OK;
     for (size_t i = 0; i < ret_sources->count; i++)
         storage_source_mask(ret_sources->rows[i]->settings, atl_request_arena(request));
     return ATL_OK;
@@ -81,11 +81,8 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     struct storage_source_files files = {0};
     struct storage_sources sources = {0};
     (void)errors;
-    enum atl_code code = read_sources(agent, request, &sources, err);
-    if (code == ATL_OK)
-        code = apply_change(&sources, input, atl_request_arena(request), &files, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_sources(agent, request, &sources, err));
+    ATL_TRY(apply_change(&sources, input, atl_request_arena(request), &files, err));
     if (file != NULL)
         atl_txn_compare(txn, STORAGE_SOURCES_FILE, file->revision);
     else

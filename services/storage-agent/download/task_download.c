@@ -80,9 +80,7 @@ static enum atl_code fetch_file(struct download_op *op, struct atl_error *err)
 {
     Atoll__Image__V1__Fetch fetch = *op->job->fetch;
     fetch.has_free_bytes = true;
-    enum atl_code code = open_slot(op, &op->slot, &fetch.free_bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_slot(op, &op->slot, &fetch.free_bytes, err));
     /* A descriptor of its own does not share the lock, so a program that outlives this task cannot hold it.
      */
     ATL_CLOSE_AT_EXIT int output = files_reopen(op->slot.fd, O_WRONLY);
@@ -169,17 +167,13 @@ static enum atl_code run_download(struct download_op *op, struct atl_error *err)
     bool is_needed = false;
     if (op->job == NULL || op->job->storage_cfg == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
-    enum atl_code code = storage_volume_parse(op->job->volid, "filename", &op->volume, err);
-    if (code == ATL_OK)
-        code = storage_task_target(op->task, op->job->storage_cfg, op->volume.storage, &op->arena,
-                                   &op->target, err);
-    if (code == ATL_OK)
-        code = op->target.driver->activate(op->target.storage, err);
-    if (code == ATL_OK)
-        code = lock_volume(op, &lock, err);
-    if (code == ATL_OK)
-        code = check_existing(op, &is_needed, err);
-    return code == ATL_OK && is_needed ? download_volume(op, err) : code;
+    ATL_TRY(storage_volume_parse(op->job->volid, "filename", &op->volume, err));
+    ATL_TRY(storage_task_target(op->task, op->job->storage_cfg, op->volume.storage, &op->arena, &op->target,
+                                err));
+    ATL_TRY(op->target.driver->activate(op->target.storage, err));
+    ATL_TRY(lock_volume(op, &lock, err));
+    ATL_TRY(check_existing(op, &is_needed, err));
+    return is_needed ? download_volume(op, err) : ATL_OK;
 }
 
 enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, size_t size,

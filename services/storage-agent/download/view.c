@@ -104,9 +104,7 @@ enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *s
     Atoll__Image__V1__FetchEvent *result = NULL;
     pb_image_fetch_set_verb(&job, "index");
     fetcher.job = &job;
-    enum atl_code code = storage_fetcher_run(&fetcher, arena, &result, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_fetcher_run(&fetcher, arena, &result, err));
     Atoll__Image__V1__Index *index = result->index != NULL ? result->index : pb_image_index_new(arena);
     index->url = job.url;
     pb_image_index_set_time(index, atl_clock_wall_seconds());
@@ -115,10 +113,9 @@ enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *s
     const char *path = index_path(state_dir, source, arena);
     const struct atl_fs_replace_options options = {.temporary =
                                                        atl_arena_format(arena, "%s.%d", path, gettid())};
-    code = atl_fs_replace(path, packed, size, &options, err);
-    if (code == ATL_OK)
-        *ret_index = index;
-    return code;
+    ATL_TRY(atl_fs_replace(path, packed, size, &options, err));
+    *ret_index = index;
+    return ATL_OK;
 }
 
 /* Keeps an old index if its server does not answer. */

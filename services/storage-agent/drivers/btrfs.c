@@ -14,8 +14,8 @@ static const struct storage_driver *driver_of(const struct storage_definition *s
 
 static enum atl_code btrfs_activate(const struct storage_definition *storage, struct atl_error *err)
 {
-    const enum atl_code code = storage_driver_dir.activate(storage, err);
-    return code == ATL_OK ? storage_driver_device.activate(storage, err) : code;
+    ATL_TRY(storage_driver_dir.activate(storage, err));
+    return storage_driver_device.activate(storage, err);
 }
 
 /* The worker's figures may be some seconds old. */
@@ -49,10 +49,8 @@ static enum atl_code btrfs_list(const struct storage_definition *storage, enum s
                                 uint32_t vmid, storage_list_fn *fn, void *user, struct atl_error *err)
 {
     struct listing listing = {storage, fn, user, true};
-    const enum atl_code code = storage_driver_dir.list(storage, content, vmid, list_file, &listing, err);
-    return code == ATL_OK && listing.goes_on
-               ? storage_driver_device.list(storage, content, vmid, fn, user, err)
-               : code;
+    ATL_TRY(storage_driver_dir.list(storage, content, vmid, list_file, &listing, err));
+    return listing.goes_on ? storage_driver_device.list(storage, content, vmid, fn, user, err) : ATL_OK;
 }
 
 static void btrfs_sweep(const struct storage_definition *storage)

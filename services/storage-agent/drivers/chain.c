@@ -26,9 +26,7 @@ static enum atl_code find_files(struct chain *chain, const struct storage_volume
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
     size_t capacity = 0;
-    const enum atl_code code = dir_open_parent(chain->storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(chain->storage, volume, false, &folder, err));
     DIR *stream = dir_stream(folder);
     if (stream == NULL)
         return dir_fail(err, "cannot read the folder of", volume->name);
@@ -60,9 +58,7 @@ static enum atl_code find_devices(struct chain *chain, const struct storage_volu
 {
     struct storage_worker_call call = {.verb = "list", .arena = &chain->arena};
     size_t capacity = 0;
-    const enum atl_code code = storage_worker_call(chain->storage, &call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_worker_call(chain->storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const Atoll__Storage__V1__WorkerVolume *found = call.reply->volumes[i];
         struct chain_link link = {.fd = -1, .info = {.size_bytes = found->size_bytes, .ctime = found->ctime}};
@@ -80,9 +76,7 @@ enum atl_code chain_read(const struct storage_definition *storage, const struct 
 {
     chain->storage = storage;
     chain->has_files = !volume->is_plain;
-    const enum atl_code code = (chain->has_files ? find_files : find_devices)(chain, volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY((chain->has_files ? find_files : find_devices)(chain, volume, err));
     if (chain->count > 1)
         qsort(chain->links, chain->count, sizeof *chain->links, by_number);
     if (chain->count == 0 || chain->links[0].layer.number != 0)
@@ -120,9 +114,7 @@ static enum atl_code open_file(struct chain *chain, struct chain_link *link, int
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
     const struct storage_volume *file = &link->layer.device;
-    const enum atl_code code = dir_open_parent(chain->storage, file, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(chain->storage, file, false, &folder, err));
     link->path = storage_volume_path(chain->storage, file, &chain->arena);
     link->fd = files_openat(folder, file->file, access | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     return link->fd >= 0 ? ATL_OK : dir_fail(err, "cannot open", file->file);
@@ -136,10 +128,7 @@ static enum atl_code open_layer(struct chain *chain, struct chain_link *link, in
     storage_close_fd(&link->fd);
     if (chain->has_files)
         return open_file(chain, link, access, err);
-    const enum atl_code code =
-        storage_holders_add(chain->storage, &link->layer.device, &hold, &chain->arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_holders_add(chain->storage, &link->layer.device, &hold, &chain->arena, &reply, err));
     link->path = reply->path;
     link->fd = files_open(link->path, access | O_CLOEXEC);
     if (link->fd < 0)
@@ -151,9 +140,7 @@ static enum atl_code open_layer(struct chain *chain, struct chain_link *link, in
 static enum atl_code open_link(struct chain *chain, struct chain_link *link, uint8_t *head,
                                struct atl_error *err)
 {
-    const enum atl_code code = open_layer(chain, link, O_RDONLY, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_layer(chain, link, O_RDONLY, err));
     ATL_CLOSE_AT_EXIT int direct =
         chain->has_files ? -1 : files_open(link->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
     if (pread(direct >= 0 ? direct : link->fd, head, HEAD_BYTES, 0) != HEAD_BYTES)
@@ -184,9 +171,7 @@ enum atl_code chain_open(struct chain *chain, size_t count, bool only_top, struc
         struct chain_link *link = &chain->links[at];
         struct storage_image image = {0};
         struct atl_error cause = {0};
-        enum atl_code code = open_link(chain, link, head, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(open_link(chain, link, head, err));
         if (!has_top && at > 0 && storage_is_zeros(head, sizeof head)) {
             storage_close_fd(&chain->links[at--].fd);
             continue;
@@ -197,21 +182,20 @@ enum atl_code chain_open(struct chain *chain, size_t count, bool only_top, struc
         link->image_bytes = image.size_bytes;
         if (only_top)
             return ATL_OK;
-        code = follow_backing(chain, &image, &at, err);
-        if (code != ATL_OK || link == chain->links)
-            return code;
+        ATL_TRY(follow_backing(chain, &image, &at, err));
+        if (link == chain->links)
+            return ATL_OK;
     }
 }
 
 enum atl_code chain_evict(struct chain *chain, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < chain->count; i++) {
+    for (size_t i = 0; i < chain->count; i++) {
         storage_close_fd(&chain->links[i].fd);
         if (!chain->has_files)
-            code = storage_holders_evict(chain->storage, &chain->links[i].layer.device, NULL, err);
+            ATL_TRY(storage_holders_evict(chain->storage, &chain->links[i].layer.device, NULL, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link, struct atl_error *err)
@@ -251,9 +235,7 @@ enum atl_code chain_open_layers(struct chain *chain, const char *snapshot, struc
     const size_t count = snapshot != NULL ? chain_find(chain, snapshot) : chain->count;
     if (count == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", name, snapshot);
-    const enum atl_code code = chain_open(chain, count, false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_open(chain, count, false, err));
     const size_t top = chain_top(chain, count);
     if (top > 0 && source->lower_fds == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; clone the VM, or delete them first",
@@ -273,10 +255,10 @@ enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing, str
     const char *const above[] = {"qemu-img", "create",          "-q", "-fqcow2", "-u", "-Fqcow2", "-b",
                                  backing,    "/proc/self/fd/3", size, NULL};
     const struct storage_run run = {.argv = backing != NULL ? above : alone, .fds = &fd, .fd_count = 1};
-    const enum atl_code code = storage_run(&run, err);
-    if (code == ATL_OK && fsync(fd) != 0)
+    ATL_TRY(storage_run(&run, err));
+    if (fsync(fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the image: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code chain_run(struct chain *chain, size_t top, const char *const *words, atomic_uint *progress,
@@ -288,11 +270,8 @@ enum atl_code chain_run(struct chain *chain, size_t top, const char *const *word
     unsigned int count = 0;
     /* Without the base, a merge would drop the zeros that hide its data. */
     ATL_CLEANUP(storage_source_close) struct storage_source lowest = {.fd = -1, .base_fd = -1};
-    const enum atl_code code =
-        chain->has_files ? dir_open_source(chain->storage, &chain->links[0].layer.device, NULL, &lowest, err)
-                         : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (chain->has_files)
+        ATL_TRY(dir_open_source(chain->storage, &chain->links[0].layer.device, NULL, &lowest, err));
     if (lowest.base_fd >= 0) {
         image = storage_image_options(lowest.base_format, 3, "", &chain->arena);
         fds[count++] = lowest.base_fd;

@@ -65,13 +65,11 @@ static enum atl_code copy_device(const struct chain *chain, size_t from, int to,
     struct storage_folder_copy control = {.target_is_device = true};
     atomic_bool never = false;
     control.cancel = &never;
-    enum atl_code code =
-        storage_holders_open(chain->storage, &chain->links[from].layer.device, NULL, &source, err);
-    if (code == ATL_OK)
-        code = storage_folder_copy(&control, source, to, err);
-    if (code == ATL_OK && fsync(to) != 0)
+    ATL_TRY(storage_holders_open(chain->storage, &chain->links[from].layer.device, NULL, &source, err));
+    ATL_TRY(storage_folder_copy(&control, source, to, err));
+    if (fsync(to) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the copy: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* The draft reserves the space, so that the guest stands still only for the copy. */
@@ -92,16 +90,14 @@ static enum atl_code add_copy(const struct storage_snapshot *snapshot, const str
 static enum atl_code copy_between(struct chain *chain, size_t from, size_t to, struct atl_error *err)
 {
     struct chain_link *target = &chain->links[to];
-    const enum atl_code code = chain_make_writable(chain, target, err);
-    return code == ATL_OK ? copy_device(chain, from, target->fd, err) : code;
+    ATL_TRY(chain_make_writable(chain, target, err));
+    return copy_device(chain, from, target->fd, err);
 }
 
 enum atl_code chain_snapshot(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    const enum atl_code code = chain_read(snapshot->storage, snapshot->volume, &chain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_read(snapshot->storage, snapshot->volume, &chain, err));
     if (draft)
         return is_image(snapshot) ? add_layer(snapshot, &chain, err) : add_copy(snapshot, &chain, err);
     const size_t at = chain_find(&chain, snapshot->name);
@@ -114,9 +110,7 @@ enum atl_code chain_snapshot(const struct storage_snapshot *snapshot, bool draft
 static enum atl_code find_target(const struct storage_snapshot *snapshot, struct chain *chain, size_t *ret_at,
                                  struct atl_error *err)
 {
-    const enum atl_code code = chain_read(snapshot->storage, snapshot->volume, chain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_read(snapshot->storage, snapshot->volume, chain, err));
     size_t at = *ret_at = chain_find(chain, snapshot->name);
     if (at == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", snapshot->volume->name,
@@ -157,20 +151,17 @@ enum atl_code chain_roll_back(const struct storage_snapshot *snapshot, struct at
 {
     CHAIN_AT_EXIT struct chain chain = {0};
     size_t at = 0;
-    enum atl_code code = find_target(snapshot, &chain, &at, err);
-    if (code == ATL_OK)
-        code = chain_evict(&chain, err);
-    if (code != ATL_OK || !is_image(snapshot))
-        return code == ATL_OK ? copy_between(&chain, at, 0, err) : code;
+    ATL_TRY(find_target(snapshot, &chain, &at, err));
+    ATL_TRY(chain_evict(&chain, err));
+    if (!is_image(snapshot))
+        return copy_between(&chain, at, 0, err);
     struct chain_link *layer = &chain.links[at];
-    code = chain_open(&chain, at, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_open(&chain, at, true, err));
     const struct chain_link *below = &chain.links[chain_top(&chain, at)];
     if (chain.has_files)
         return replace_file(&chain, layer, below, err);
-    code = chain_make_writable(&chain, layer, err);
-    return code == ATL_OK ? chain_format(layer->fd, below->image_bytes, below->layer.device.file, err) : code;
+    ATL_TRY(chain_make_writable(&chain, layer, err));
+    return chain_format(layer->fd, below->image_bytes, below->layer.device.file, err);
 }
 
 /* One write of a header takes the layer out of the chain. */
@@ -189,29 +180,25 @@ static enum atl_code bypass_layer(struct chain *chain, size_t at, struct atl_err
                                 chain->links[chain_top(chain, at)].layer.device.file,
                                 "/proc/self/fd/3",
                                 NULL};
-    enum atl_code code = chain_make_writable(chain, link, err);
-    if (code == ATL_OK && above < chain->count)
-        code = storage_run(&(const struct storage_run){.argv = argv, .fds = &link->fd, .fd_count = 1}, err);
-    else if (code == ATL_OK)
-        code = storage_write_zeros(link->fd, 0, HEAD_BYTES, NULL, err);
-    if (code == ATL_OK && fsync(link->fd) != 0)
+    ATL_TRY(chain_make_writable(chain, link, err));
+    if (above < chain->count)
+        ATL_TRY(storage_run(&(const struct storage_run){.argv = argv, .fds = &link->fd, .fd_count = 1}, err));
+    else
+        ATL_TRY(storage_write_zeros(link->fd, 0, HEAD_BYTES, NULL, err));
+    if (fsync(link->fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", link->path, strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* The deactivation proves that no guest has the devices open. QEMU's locks do the same for files. */
 static enum atl_code merge_layer(struct chain *chain, size_t at, atomic_uint *progress, struct atl_error *err)
 {
-    enum atl_code code = chain_evict(chain, err);
-    if (code == ATL_OK)
-        code = chain_open(chain, chain->count, false, err);
-    if (code == ATL_OK)
-        code = chain_make_writable(chain, &chain->links[at], err);
-    if (code == ATL_OK)
-        code = chain_make_writable(chain, &chain->links[chain_top(chain, at)], err);
-    if (code == ATL_OK)
-        code = chain_run(chain, at, (const char *const[]){"commit", "-p", "-d", "", NULL}, progress, err);
-    return code == ATL_OK ? bypass_layer(chain, at, err) : code;
+    ATL_TRY(chain_evict(chain, err));
+    ATL_TRY(chain_open(chain, chain->count, false, err));
+    ATL_TRY(chain_make_writable(chain, &chain->links[at], err));
+    ATL_TRY(chain_make_writable(chain, &chain->links[chain_top(chain, at)], err));
+    ATL_TRY(chain_run(chain, at, (const char *const[]){"commit", "-p", "-d", "", NULL}, progress, err));
+    return bypass_layer(chain, at, err);
 }
 
 enum atl_code chain_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
@@ -226,11 +213,9 @@ enum atl_code chain_delete_snapshot(const struct storage_snapshot *snapshot, str
     if (at == 0)
         return ATL_OK;
     if (is_image(snapshot))
-        code = chain_open(&chain, chain.count, false, err);
-    if (code == ATL_OK && chain.links[at].is_used)
-        code = merge_layer(&chain, at, snapshot->folder_copy->progress, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(chain_open(&chain, chain.count, false, err));
+    if (chain.links[at].is_used)
+        ATL_TRY(merge_layer(&chain, at, snapshot->folder_copy->progress, err));
     storage_close_fd(&chain.links[at].fd);
     return (chain.has_files ? dir_remove : storage_group_remove)(
         snapshot->storage, &chain.links[at].layer.device, &existed, err);

@@ -51,11 +51,8 @@ static enum atl_code chain_inspect(const struct storage_definition *storage,
     CHAIN_AT_EXIT struct chain chain = {0};
     if (!is_image(volume))
         return device->inspect(storage, volume, ret_info, err);
-    enum atl_code code = chain_read(storage, volume, &chain, err);
-    if (code == ATL_OK)
-        code = chain_open(&chain, chain.count, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_read(storage, volume, &chain, err));
+    ATL_TRY(chain_open(&chain, chain.count, true, err));
     const struct chain_link *top = &chain.links[chain_top(&chain, chain.count)];
     *ret_info = (struct storage_info){
         .size_bytes = top->image_bytes, .used_bytes = top->image_bytes, .ctime = chain.links[0].info.ctime};
@@ -84,8 +81,8 @@ static enum atl_code chain_prepare(const struct storage_definition *storage,
     CHAIN_AT_EXIT struct chain chain = {0};
     if (!is_image(volume))
         return device->prepare(storage, volume, preparation, err);
-    const enum atl_code code = chain_read(storage, volume, &chain, err);
-    return code == ATL_OK ? chain_prepare_layers(&chain, preparation, err) : code;
+    ATL_TRY(chain_read(storage, volume, &chain, err));
+    return chain_prepare_layers(&chain, preparation, err);
 }
 
 static enum atl_code chain_release(const struct storage_definition *storage,
@@ -103,9 +100,7 @@ static enum atl_code chain_open_source(const struct storage_definition *storage,
     CHAIN_AT_EXIT struct chain chain = {0};
     if (!has_layers(storage, volume) || (!is_image(volume) && snapshot == NULL))
         return device->open_source(storage, volume, snapshot, source, err);
-    const enum atl_code code = chain_read(storage, volume, &chain, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_read(storage, volume, &chain, err));
     if (is_image(volume))
         return chain_open_layers(&chain, snapshot, source, err);
     const size_t at = chain_find(&chain, snapshot);
@@ -121,10 +116,9 @@ static enum atl_code chain_open_volume(const struct storage_definition *storage,
     struct storage_source source = {.fd = -1, .base_fd = -1};
     if (!is_image(volume))
         return device->open(storage, volume, ret_fd, err);
-    const enum atl_code code = chain_open_source(storage, volume, NULL, &source, err);
-    if (code == ATL_OK)
-        *ret_fd = source.fd;
-    return code;
+    ATL_TRY(chain_open_source(storage, volume, NULL, &source, err));
+    *ret_fd = source.fd;
+    return ATL_OK;
 }
 
 /* --- new volumes --- */
@@ -144,10 +138,8 @@ static enum atl_code chain_reserve(const struct storage_definition *storage, con
     if (!is_image(&plan->volume))
         return device->reserve(storage, plan, ret_slot, err);
     larger.size_bytes = storage_layer_device_bytes(plan->size_bytes);
-    enum atl_code code = device->reserve(storage, &larger, ret_slot, err);
-    if (code != ATL_OK)
-        return code;
-    code = format_slot(ret_slot, plan->size_bytes, err);
+    ATL_TRY(device->reserve(storage, &larger, ret_slot, err));
+    enum atl_code code = format_slot(ret_slot, plan->size_bytes, err);
     if (code != ATL_OK)
         device->discard(storage, ret_slot);
     return code;
@@ -158,8 +150,8 @@ static enum atl_code chain_fit(const struct storage_definition *storage, struct 
 {
     if (!is_image(&slot->volume))
         return device->fit(storage, slot, size_bytes, err);
-    const enum atl_code code = device->fit(storage, slot, storage_layer_device_bytes(size_bytes), err);
-    return code == ATL_OK ? format_slot(slot, storage_size_round(size_bytes), err) : code;
+    ATL_TRY(device->fit(storage, slot, storage_layer_device_bytes(size_bytes), err));
+    return format_slot(slot, storage_size_round(size_bytes), err);
 }
 
 static enum atl_code chain_fill(const struct storage_definition *storage, const struct storage_slot *slot,
@@ -176,11 +168,9 @@ static enum atl_code chain_alloc(const struct storage_definition *storage, const
     struct storage_slot slot = {.fd = -1};
     if (!is_image(&plan->volume))
         return device->alloc(storage, plan, fs, ret_volume, err);
-    enum atl_code code = chain_reserve(storage, plan, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_reserve(storage, plan, &slot, err));
     *ret_volume = slot.volume;
-    code = device->commit(storage, &slot, err);
+    enum atl_code code = device->commit(storage, &slot, err);
     device->discard(storage, &slot);
     return code;
 }
@@ -205,14 +195,13 @@ static enum atl_code chain_remove(const struct storage_definition *storage,
 /* All layers grow, so that a merge never needs space. */
 static enum atl_code grow_devices(struct chain *chain, uint64_t size_bytes, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     if (size_bytes > STORAGE_SIZE_MAX / 2)
         return atl_fail(err, ATL_E_INVALID, "size", "%" PRIu64 " bytes exceed the maximum volume size",
                         size_bytes);
-    for (size_t i = 0; code == ATL_OK && i < chain->count; i++)
-        code = device->grow(chain->storage, &chain->links[i].layer.device,
-                            storage_layer_device_bytes(size_bytes), &(uint64_t){0}, err);
-    return code;
+    for (size_t i = 0; i < chain->count; i++)
+        ATL_TRY(device->grow(chain->storage, &chain->links[i].layer.device,
+                             storage_layer_device_bytes(size_bytes), &(uint64_t){0}, err));
+    return ATL_OK;
 }
 
 static enum atl_code chain_make_room(const struct storage_definition *storage,
@@ -231,16 +220,12 @@ static enum atl_code chain_grow(const struct storage_definition *storage, const 
                                 uint64_t size_bytes, uint64_t *ret_size, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    enum atl_code code = chain_make_room(storage, volume, size_bytes, ret_size, err);
-    if (code != ATL_OK || !is_image(volume))
-        return code;
-    code = chain_read(storage, volume, &chain, err);
-    if (code == ATL_OK)
-        code = chain_evict(&chain, err);
-    if (code == ATL_OK)
-        code = chain_open(&chain, chain.count, false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_make_room(storage, volume, size_bytes, ret_size, err));
+    if (!is_image(volume))
+        return ATL_OK;
+    ATL_TRY(chain_read(storage, volume, &chain, err));
+    ATL_TRY(chain_evict(&chain, err));
+    ATL_TRY(chain_open(&chain, chain.count, false, err));
     const size_t top = chain_top(&chain, chain.count);
     if (chain.links[top].image_bytes >= *ret_size) {
         *ret_size = chain.links[top].image_bytes;
@@ -248,8 +233,8 @@ static enum atl_code chain_grow(const struct storage_definition *storage, const 
     }
     const char *const words[] = {"resize", "-q", "", atl_arena_format(&chain.arena, "%" PRIu64, *ret_size),
                                  NULL};
-    code = chain_make_writable(&chain, &chain.links[top], err);
-    return code == ATL_OK ? chain_run(&chain, top, words, NULL, err) : code;
+    ATL_TRY(chain_make_writable(&chain, &chain.links[top], err));
+    return chain_run(&chain, top, words, NULL, err);
 }
 
 /* The names of the layers contain that of the volume. The device driver reports other failures. */
@@ -271,16 +256,16 @@ static enum atl_code chain_rename(const struct storage_definition *storage,
                                   const struct storage_volume *volume, const struct storage_volume *to,
                                   struct atl_error *err)
 {
-    const enum atl_code code = check_no_layers(storage, volume, err);
-    return code == ATL_OK ? device->rename(storage, volume, to, err) : code;
+    ATL_TRY(check_no_layers(storage, volume, err));
+    return device->rename(storage, volume, to, err);
 }
 
 static enum atl_code chain_make_base(const struct storage_definition *storage,
                                      const struct storage_volume *volume, const struct storage_volume *base,
                                      struct atl_error *err)
 {
-    const enum atl_code code = check_no_layers(storage, volume, err);
-    return code == ATL_OK ? device->make_base(storage, volume, base, err) : code;
+    ATL_TRY(check_no_layers(storage, volume, err));
+    return device->make_base(storage, volume, base, err);
 }
 
 /* --- snapshots --- */

@@ -67,8 +67,8 @@ static enum atl_code device_list(const struct storage_definition *storage, enum 
     struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
     if (content != STORAGE_CONTENTS && content != STORAGE_IMAGES && content != STORAGE_ROOTDIR)
         return ATL_OK;
-    const enum atl_code code = storage_worker_call(storage, &call, err);
-    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+    ATL_TRY(storage_worker_call(storage, &call, err));
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
         struct storage_volume volume;
         struct storage_info info;
         if (!read_volume(storage, call.reply->volumes[i], &volume) || (vmid != 0 && volume.vmid != vmid))
@@ -77,7 +77,7 @@ static enum atl_code device_list(const struct storage_definition *storage, enum 
         if (!fn(&volume, &info, user))
             break;
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code device_describe(const struct storage_definition *storage, const char *name,
@@ -104,10 +104,9 @@ static enum atl_code device_inspect(const struct storage_definition *storage,
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    const enum atl_code code = device_describe(storage, volume->file, &arena, &found, err);
-    if (code == ATL_OK)
-        device_read_info(found, ret_info);
-    return code;
+    ATL_TRY(device_describe(storage, volume->file, &arena, &found, err));
+    device_read_info(found, ret_info);
+    return ATL_OK;
 }
 
 static struct storage_location device_locate(const struct storage_definition *storage,
@@ -147,9 +146,7 @@ static enum atl_code device_prepare(const struct storage_definition *storage,
                                       .for_qemu = preparation->for_qemu,
                                       .only_reads = preparation->only_reads};
     Atoll__Storage__V1__WorkerReply *reply = NULL;
-    const enum atl_code code = storage_holders_add(storage, volume, &hold, preparation->arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_holders_add(storage, volume, &hold, preparation->arena, &reply, err));
     preparation->path = reply->path;
     preparation->is_full = reply->is_full;
     preparation->network = preparation->for_qemu ? reply->network : NULL;
@@ -244,9 +241,7 @@ static enum atl_code device_make_base(const struct storage_definition *storage,
                                       const struct storage_volume *volume, const struct storage_volume *base,
                                       struct atl_error *err)
 {
-    const enum atl_code code = device_rename(storage, volume, base, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(device_rename(storage, volume, base, err));
     return storage_worker_call(storage,
                                &(struct storage_worker_call){.verb = "protect", .volume = base->file}, err);
 }
@@ -266,9 +261,8 @@ static enum atl_code device_snapshot(const struct storage_snapshot *snapshot, bo
                                      struct atl_error *err)
 {
     struct storage_worker_call call = snapshot_call(snapshot, "snapshot");
-    const enum atl_code code =
-        storage_holders_evict(snapshot->storage, snapshot->volume, snapshot->name, err);
-    return code != ATL_OK || draft ? code : storage_worker_call(snapshot->storage, &call, err);
+    ATL_TRY(storage_holders_evict(snapshot->storage, snapshot->volume, snapshot->name, err));
+    return draft ? ATL_OK : storage_worker_call(snapshot->storage, &call, err);
 }
 
 static enum atl_code device_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
@@ -276,11 +270,8 @@ static enum atl_code device_find_snapshot(const struct storage_snapshot *snapsho
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     struct storage_usage usage = {0};
-    enum atl_code code = device_read_usage(snapshot->storage, &usage, err);
-    if (code == ATL_OK)
-        code = device_describe(snapshot->storage, snapshot->volume->file, &arena, &found, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(device_read_usage(snapshot->storage, &usage, err));
+    ATL_TRY(device_describe(snapshot->storage, snapshot->volume->file, &arena, &found, err));
     size_t at = storage_names_find(found->snapshots, found->n_snapshots, snapshot->name);
     if (at == found->n_snapshots)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", snapshot->volume->name,
@@ -332,9 +323,9 @@ static enum atl_code device_check_copy(const struct storage_definition *storage,
 {
     struct storage_usage usage = {0};
     (void)source;
-    const enum atl_code code = device_read_usage(storage, &usage, err);
-    if (code != ATL_OK || !usage.is_zeroed || bytes <= usage.avail_bytes)
-        return code;
+    ATL_TRY(device_read_usage(storage, &usage, err));
+    if (!usage.is_zeroed || bytes <= usage.avail_bytes)
+        return ATL_OK;
     return atl_fail(err, ATL_E_LIMIT, NULL,
                     "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64 " MiB are free",
                     storage->id, bytes >> 20, usage.avail_bytes >> 20);

@@ -51,9 +51,7 @@ static enum atl_code read_names(const struct storage_definition *storage, const 
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "list", .vmid = plan->volume.vmid, .arena = &arena};
-    const enum atl_code code = storage_worker_call(storage, &call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_worker_call(storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
         storage_disks_mark_used(disks, plan->volume.vmid, without_draft(name));
@@ -75,12 +73,10 @@ enum atl_code device_find_name(const struct storage_definition *storage, struct 
 {
     struct storage_disks disks = {0};
     uint32_t disk = 0;
-    enum atl_code code = read_names(storage, plan, &disks, err);
-    if (code == ATL_OK)
-        code = storage_disks_next(&disks, 0, &disk, err);
-    if (code == ATL_OK)
-        storage_plan_name(plan, disk);
-    return code;
+    ATL_TRY(read_names(storage, plan, &disks, err));
+    ATL_TRY(storage_disks_next(&disks, 0, &disk, err));
+    storage_plan_name(plan, disk);
+    return ATL_OK;
 }
 
 static enum atl_code claim_and_make(const struct storage_definition *storage, const struct storage_plan *plan,
@@ -111,11 +107,10 @@ static enum atl_code make_named(const struct storage_definition *storage, struct
 {
     struct storage_disks disks = {0};
     struct atl_error cause = {0};
-    enum atl_code code = read_names(storage, plan, &disks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_names(storage, plan, &disks, err));
     if (!plan->next_free)
         return claim_and_make(storage, plan, make, user, ret_claim, err);
+    enum atl_code code = ATL_OK;
     for (uint32_t disk = 0; storage_disks_next(&disks, disk, &disk, err) == ATL_OK; disk++) {
         storage_plan_name(plan, disk);
         code = claim_and_make(storage, plan, make, user, ret_claim, &cause);
@@ -172,9 +167,7 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "activate", .volume = slot->temporary, .arena = &arena};
-    enum atl_code code = storage_worker_call(storage, &call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_worker_call(storage, &call, err));
     const char *path = call.reply->path != NULL ? call.reply->path : "";
     const bool is_folder = slot->volume.format == STORAGE_SUBVOL;
     slot->fd = files_open(path, (is_folder ? O_RDONLY | O_DIRECTORY : O_RDWR) | O_CLOEXEC);
@@ -189,9 +182,9 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
                         storage->id);
     if (slot->is_zeroed)
         return ATL_OK;
-    code = storage_write_zeros(slot->fd, 0, slot->device_bytes < HEAD_BYTES ? slot->device_bytes : HEAD_BYTES,
-                               NULL, err);
-    return code == ATL_OK ? storage_write_zeros(slot->fd, size_bytes, slot->device_bytes, NULL, err) : code;
+    ATL_TRY(storage_write_zeros(
+        slot->fd, 0, slot->device_bytes < HEAD_BYTES ? slot->device_bytes : HEAD_BYTES, NULL, err));
+    return storage_write_zeros(slot->fd, size_bytes, slot->device_bytes, NULL, err);
 }
 
 enum atl_code device_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
@@ -233,10 +226,10 @@ enum atl_code device_fit(const struct storage_definition *storage, struct storag
 {
     struct storage_worker_call call = {
         .verb = "resize", .volume = slot->temporary, .size_bytes = storage_size_round(size_bytes)};
-    enum atl_code code = close_draft(storage, slot, err);
-    if (code == ATL_OK && size_bytes > slot->device_bytes)
-        code = storage_worker_call(storage, &call, err);
-    return code == ATL_OK ? open_draft(storage, slot, size_bytes, err) : code;
+    ATL_TRY(close_draft(storage, slot, err));
+    if (size_bytes > slot->device_bytes)
+        ATL_TRY(storage_worker_call(storage, &call, err));
+    return open_draft(storage, slot, size_bytes, err);
 }
 
 enum atl_code device_fill(const struct storage_definition *storage, const struct storage_slot *slot,
@@ -267,13 +260,10 @@ enum atl_code device_commit(const struct storage_definition *storage, struct sto
     }
     if (slot->fd >= 0 && (slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) != 0)
         return storage_folder_copy_fail(err, slot->volume.name);
-    enum atl_code code = close_draft(storage, slot, err);
-    if (code == ATL_OK && slot->quota_bytes != 0)
-        code = device_fit_quota(storage, slot->temporary, slot->quota_bytes, err);
-    if (code == ATL_OK)
-        code = storage_worker_call(storage, &call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(close_draft(storage, slot, err));
+    if (slot->quota_bytes != 0)
+        ATL_TRY(device_fit_quota(storage, slot->temporary, slot->quota_bytes, err));
+    ATL_TRY(storage_worker_call(storage, &call, err));
     slot->reserved = false;
     drop_claim(&slot->volume, &slot->claim);
     return ATL_OK;
@@ -354,10 +344,9 @@ static enum atl_code make_whole(const struct storage_definition *storage, struct
                                 make_fn *make, void *user, struct atl_error *err)
 {
     int claim = -1;
-    const enum atl_code code = make_named(storage, plan, make, user, &claim, err);
-    if (code == ATL_OK)
-        drop_claim(&plan->volume, &claim);
-    return code;
+    ATL_TRY(make_named(storage, plan, make, user, &claim, err));
+    drop_claim(&plan->volume, &claim);
+    return ATL_OK;
 }
 
 /* These types refuse every name that their list would show. A plugin is not trusted with that. */
@@ -389,17 +378,15 @@ enum atl_code device_alloc(const struct storage_definition *storage, const struc
 {
     struct storage_usage usage = {0};
     struct storage_slot slot = {.fd = -1};
-    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
-    if (code == ATL_OK && usage.is_zeroed && (fs == NULL || fs->filesystem == NULL)) {
+    ATL_TRY(storage_health_read(storage, STORAGE_LAST, &usage, err));
+    enum atl_code code = ATL_OK;
+    if (usage.is_zeroed && (fs == NULL || fs->filesystem == NULL)) {
         struct storage_plan named = *plan;
         code = alloc_empty(storage, &named, err);
         *ret_volume = named.volume;
         return code;
     }
-    if (code == ATL_OK)
-        code = device_reserve(storage, plan, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(device_reserve(storage, plan, &slot, err));
     *ret_volume = slot.volume;
     code = device_fill(storage, &slot, plan->size_bytes, fs, NULL, err);
     if (code == ATL_OK)
@@ -426,11 +413,8 @@ enum atl_code device_link(const struct storage_definition *storage, const struct
     struct storage_plan plan = {.volume = origin, .next_free = true};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     plan.volume.vmid = vmid;
-    enum atl_code code = make_whole(storage, &plan, make_clone, &origin, err);
-    if (code == ATL_OK)
-        code = device_describe(storage, plan.volume.file, &arena, &found, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(make_whole(storage, &plan, make_clone, &origin, err));
+    ATL_TRY(device_describe(storage, plan.volume.file, &arena, &found, err));
     *ret_volume = plan.volume;
     device_read_info(found, ret_info);
     return found->parent != NULL ? storage_volume_link(base, &plan.volume, ret_volume, err) : ATL_OK;

@@ -201,13 +201,13 @@ static enum atl_code streams_prune(const struct storage_replica *replica, char *
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    enum atl_code code = device_describe(replica->storage, replica->volume->file, &arena, &found, err);
-    for (size_t i = 0; code == ATL_OK && i < found->n_snapshots; i++) {
+    ATL_TRY(device_describe(replica->storage, replica->volume->file, &arena, &found, err));
+    for (size_t i = 0; i < found->n_snapshots; i++) {
         const char *generation = storage_generation_of_snapshot(found->snapshots[i], &arena);
         if (generation != NULL && storage_names_find(keep, keep_count, generation) == keep_count)
-            code = device_drop_snapshot(replica->storage, replica->volume->file, found->snapshots[i], err);
+            ATL_TRY(device_drop_snapshot(replica->storage, replica->volume->file, found->snapshots[i], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* --- target --- */
@@ -231,11 +231,8 @@ static enum atl_code streams_receive(const struct storage_replica *replica, bool
     const struct storage_volume *volume = replica->volume;
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     struct storage_slot slot = {.volume = *volume, .fd = -1, .is_replica = true};
-    enum atl_code code = lock_mark(replica, false, &marked, err);
-    if (code == ATL_OK)
-        code = look_up(&marked, volume->file, &found, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_mark(replica, false, &marked, err));
+    ATL_TRY(look_up(&marked, volume->file, &found, err));
     if (found != NULL && marked.mark[0] == '\0' && (!replace || replica->base != NULL))
         return fail_original(volume, err);
     if (replica->base != NULL &&
@@ -244,11 +241,9 @@ static enum atl_code streams_receive(const struct storage_replica *replica, bool
     if (!atl_copy(slot.temporary, sizeof slot.temporary,
                   replica->base != NULL ? volume->file : next_of(&marked)))
         return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", volume->name);
-    code = remove_named(replica->storage, next_of(&marked), err);
-    if (code == ATL_OK && replica->base != NULL)
-        code = write_mark(&marked, UNSETTLED, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(remove_named(replica->storage, next_of(&marked), err));
+    if (replica->base != NULL)
+        ATL_TRY(write_mark(&marked, UNSETTLED, err));
     slot.claim = ATL_STEAL_FD(marked.fd);
     *ret_slot = slot;
     return ATL_OK;
@@ -268,13 +263,12 @@ static enum atl_code replace_volume(struct marked *marked, struct atl_error *err
     const struct storage_volume *volume = marked->volume;
     const Atoll__Storage__V1__WorkerVolume *old = NULL;
     const bool keeps = marked->mark[0] == '\0' && !volume->base && strstr(volume->file, "-cloudinit") == NULL;
-    enum atl_code code = look_up(marked, volume->file, &old, err);
-    if (code == ATL_OK && old != NULL)
-        code = keeps ? keep_aside(marked->storage, volume->file, err)
-                     : remove_named(marked->storage, volume->file, err);
-    if (code == ATL_OK)
-        code = write_mark(marked, UNSETTLED, err);
-    return code == ATL_OK ? rename_to(marked->storage, next_of(marked), volume->file, err) : code;
+    ATL_TRY(look_up(marked, volume->file, &old, err));
+    if (old != NULL)
+        ATL_TRY(keeps ? keep_aside(marked->storage, volume->file, err)
+                      : remove_named(marked->storage, volume->file, err));
+    ATL_TRY(write_mark(marked, UNSETTLED, err));
+    return rename_to(marked->storage, next_of(marked), volume->file, err);
 }
 
 /* Drops what a run has sent without committing it. */
@@ -283,10 +277,9 @@ static enum atl_code return_to(struct marked *marked, const Atoll__Storage__V1__
 {
     struct storage_worker_call call = {
         .verb = "rollback", .volume = marked->volume->file, .snapshot = snapshot};
-    enum atl_code code = ATL_OK;
-    for (size_t i = found->n_snapshots - 1; code == ATL_OK && strcmp(found->snapshots[i], snapshot) != 0; i--)
-        code = device_drop_snapshot(marked->storage, marked->volume->file, found->snapshots[i], err);
-    return code == ATL_OK ? storage_worker_call(marked->storage, &call, err) : code;
+    for (size_t i = found->n_snapshots - 1; strcmp(found->snapshots[i], snapshot) != 0; i--)
+        ATL_TRY(device_drop_snapshot(marked->storage, marked->volume->file, found->snapshots[i], err));
+    return storage_worker_call(marked->storage, &call, err);
 }
 
 /* Finds the replica that has the snapshot, after its successor has taken its place. Errors: ATL_E_ABSENT. */
@@ -294,20 +287,18 @@ static enum atl_code find_replica(struct marked *marked, const char *snapshot,
                                   const Atoll__Storage__V1__WorkerVolume **ret_found, struct atl_error *err)
 {
     const Atoll__Storage__V1__WorkerVolume *next = NULL;
-    enum atl_code code = look_up(marked, marked->volume->file, ret_found, err);
-    if (code != ATL_OK || (marked->mark[0] != '\0' && has_snapshot(*ret_found, snapshot)))
-        return code;
-    code = look_up(marked, next_of(marked), &next, err);
-    if (code == ATL_OK && has_snapshot(next, snapshot))
-        code = replace_volume(marked, err);
-    else if (code == ATL_OK && next == NULL &&
-             marked->mark[0] != '\0') /* it completes an interrupted rename */
+    ATL_TRY(look_up(marked, marked->volume->file, ret_found, err));
+    if (marked->mark[0] != '\0' && has_snapshot(*ret_found, snapshot))
+        return ATL_OK;
+    ATL_TRY(look_up(marked, next_of(marked), &next, err));
+    if (has_snapshot(next, snapshot))
+        ATL_TRY(replace_volume(marked, err));
+    else if (next == NULL && marked->mark[0] != '\0') /* it completes an interrupted rename */
         (void)!rename_to(marked->storage, next_of(marked), marked->volume->file, NULL);
-    if (code == ATL_OK)
-        code = look_up(marked, marked->volume->file, ret_found, err);
-    if (code == ATL_OK && (marked->mark[0] == '\0' || !has_snapshot(*ret_found, snapshot)))
+    ATL_TRY(look_up(marked, marked->volume->file, ret_found, err));
+    if (marked->mark[0] == '\0' || !has_snapshot(*ret_found, snapshot))
         return fail_outdated(marked->volume, err);
-    return code;
+    return ATL_OK;
 }
 
 /* A replica that has the mark of the generation stays as it is: a live migration may have written into it. */
@@ -317,13 +308,13 @@ static enum atl_code settle_locked(const struct storage_replica *replica, struct
     const char *snapshot = storage_snapshot_of_generation(replica->generation, &marked->arena);
     const char *before = storage_snapshot_of_generation(replica->base, &marked->arena);
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    enum atl_code code = find_replica(marked, snapshot, &found, err);
-    if (code != ATL_OK || strcmp(marked->mark, replica->generation) == 0)
-        return code;
-    code = return_to(marked, found, snapshot, err);
-    if (code == ATL_OK && has_snapshot(found, before))
-        code = device_drop_snapshot(marked->storage, marked->volume->file, before, err);
-    return code == ATL_OK ? write_mark(marked, replica->generation, err) : code;
+    ATL_TRY(find_replica(marked, snapshot, &found, err));
+    if (strcmp(marked->mark, replica->generation) == 0)
+        return ATL_OK;
+    ATL_TRY(return_to(marked, found, snapshot, err));
+    if (has_snapshot(found, before))
+        ATL_TRY(device_drop_snapshot(marked->storage, marked->volume->file, before, err));
+    return write_mark(marked, replica->generation, err);
 }
 
 static enum atl_code streams_settle(const struct storage_replica *replica, const atomic_bool *cancel,
@@ -331,8 +322,8 @@ static enum atl_code streams_settle(const struct storage_replica *replica, const
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     (void)cancel;
-    const enum atl_code code = lock_mark(replica, true, &marked, err);
-    return code == ATL_OK ? settle_locked(replica, &marked, err) : code;
+    ATL_TRY(lock_mark(replica, true, &marked, err));
+    return settle_locked(replica, &marked, err);
 }
 
 static enum atl_code streams_promote(const struct storage_replica *replica, const char *bitmap,
@@ -343,32 +334,30 @@ static enum atl_code streams_promote(const struct storage_replica *replica, cons
     const Atoll__Storage__V1__WorkerVolume *next = NULL;
     struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
     (void)bitmap;
-    enum atl_code code = lock_mark(replica, true, &marked, err);
-    if (code == ATL_OK && marked.mark[0] == '\0')
-        code = look_up(&marked, replica->volume->file, &found, err);
-    if (code == ATL_OK && found != NULL)
-        code = look_up(&marked, next_of(&marked), &next, err);
-    if (code != ATL_OK || (found != NULL && !has_snapshot(next, storage_snapshot_of_generation(
-                                                                    replica->generation, &marked.arena))))
-        return code; /* an earlier call has promoted it */
-    code = settle_locked(replica, &marked, err);
-    if (code == ATL_OK && replica->volume->base)
-        code = storage_worker_call(replica->storage, &protect, err);
-    if (code == ATL_OK)
-        code = remove_named(replica->storage, next_of(&marked), err);
-    return code == ATL_OK ? write_mark(&marked, "", err) : code;
+    ATL_TRY(lock_mark(replica, true, &marked, err));
+    if (marked.mark[0] == '\0')
+        ATL_TRY(look_up(&marked, replica->volume->file, &found, err));
+    if (found != NULL)
+        ATL_TRY(look_up(&marked, next_of(&marked), &next, err));
+    if (found != NULL &&
+        !has_snapshot(next, storage_snapshot_of_generation(replica->generation, &marked.arena)))
+        return ATL_OK; /* an earlier call has promoted it */
+    ATL_TRY(settle_locked(replica, &marked, err));
+    if (replica->volume->base)
+        ATL_TRY(storage_worker_call(replica->storage, &protect, err));
+    ATL_TRY(remove_named(replica->storage, next_of(&marked), err));
+    return write_mark(&marked, "", err);
 }
 
 /* The volume returns to the generation, from which the new owner sends the next difference. */
 static enum atl_code streams_demote(const struct storage_replica *replica, struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
-    enum atl_code code = lock_mark(replica, true, &marked, err);
-    if (code == ATL_OK && marked.mark[0] != '\0')
+    ATL_TRY(lock_mark(replica, true, &marked, err));
+    if (marked.mark[0] != '\0')
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
-    if (code == ATL_OK)
-        code = write_mark(&marked, UNSETTLED, err);
-    return code == ATL_OK ? settle_locked(replica, &marked, err) : code;
+    ATL_TRY(write_mark(&marked, UNSETTLED, err));
+    return settle_locked(replica, &marked, err);
 }
 
 /* --- staged images: the source --- */
@@ -388,12 +377,9 @@ static enum atl_code staged_stage(const struct storage_replica *replica, uint64_
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     struct storage_volume staged;
-    enum atl_code code = find_staged(replica, &staged, err);
-    if (code == ATL_OK)
-        code = device_describe(replica->storage, replica->volume->file, arena, &found, err);
-    if (code != ATL_OK)
-        return code;
-    code = storage_driver_device.check_copy(
+    ATL_TRY(find_staged(replica, &staged, err));
+    ATL_TRY(device_describe(replica->storage, replica->volume->file, arena, &found, err));
+    enum atl_code code = storage_driver_device.check_copy(
         replica->storage, -1,
         (needed_bytes < found->used_bytes ? needed_bytes : found->used_bytes) + SPARE_BYTES, err);
     if (code == ATL_OK)
@@ -440,16 +426,16 @@ static enum atl_code remove_companions(struct marked *marked, bool are_layers, s
 {
     const struct storage_volume *volume = marked->volume;
     struct storage_worker_call call = {.verb = "list", .vmid = volume->vmid, .arena = &marked->arena};
-    enum atl_code code = storage_worker_call(marked->storage, &call, err);
-    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+    ATL_TRY(storage_worker_call(marked->storage, &call, err));
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
         const char *file = file_of_waiting(name);
         struct storage_layer layer;
         if (are_layers ? strcmp(name, volume->file) != 0 && storage_layer_read(volume, name, &layer)
                        : file != NULL && strcmp(file, volume->file) == 0)
-            code = remove_named(marked->storage, name, err);
+            ATL_TRY(remove_named(marked->storage, name, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Describes a volume beside the replica. */
@@ -489,12 +475,9 @@ static enum atl_code open_writable(struct marked *marked, const char *name, int 
 {
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     struct storage_volume volume;
-    enum atl_code code = name_companion(marked, name, &volume, err);
-    if (code == ATL_OK)
-        code = storage_holders_add(marked->storage, &volume, &(const struct storage_hold){.is_brief = true},
-                                   &marked->arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(name_companion(marked, name, &volume, err));
+    ATL_TRY(storage_holders_add(marked->storage, &volume, &(const struct storage_hold){.is_brief = true},
+                                &marked->arena, &reply, err));
     *ret_fd = files_open(reply->path, O_RDWR | O_CLOEXEC);
     return *ret_fd >= 0 ? ATL_OK
                         : atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", reply->path, strerror(errno));
@@ -512,9 +495,7 @@ static enum atl_code apply_difference(struct marked *marked, int image, const at
                                       struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code = open_writable(marked, marked->volume->file, &fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_writable(marked, marked->volume->file, &fd, err));
     const char *chain = atl_arena_format(
         &marked->arena,
         "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/3\"},"
@@ -522,9 +503,9 @@ static enum atl_code apply_difference(struct marked *marked, int image, const at
         protocol_of(image), protocol_of(fd));
     const char *const argv[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
     const int fds[] = {image, fd};
-    code = storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel},
-                       err);
-    return code == ATL_OK && fsync(fd) != 0 ? storage_folder_copy_fail(err, marked->volume->name) : code;
+    ATL_TRY(storage_run(
+        &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel}, err));
+    return fsync(fd) != 0 ? storage_folder_copy_fail(err, marked->volume->name) : ATL_OK;
 }
 
 static enum atl_code create_successor(struct marked *marked, int image, const atomic_bool *cancel,
@@ -566,14 +547,13 @@ static enum atl_code apply_whole(struct marked *marked, int image,
                                  const Atoll__Storage__V1__WorkerVolume *old, const atomic_bool *cancel,
                                  struct atl_error *err)
 {
-    enum atl_code code = create_successor(marked, image, cancel, err);
-    for (size_t i = 0; code == ATL_OK && old != NULL && i < old->n_snapshots; i++)
-        code = device_drop_snapshot(marked->storage, marked->volume->file, old->snapshots[i], err);
-    if (code == ATL_OK && old != NULL)
-        code = remove_companions(marked, true, err);
-    if (code == ATL_OK)
-        code = storage_holders_evict(marked->storage, marked->volume, NULL, err);
-    return code == ATL_OK ? replace_volume(marked, err) : code;
+    ATL_TRY(create_successor(marked, image, cancel, err));
+    for (size_t i = 0; old != NULL && i < old->n_snapshots; i++)
+        ATL_TRY(device_drop_snapshot(marked->storage, marked->volume->file, old->snapshots[i], err));
+    if (old != NULL)
+        ATL_TRY(remove_companions(marked, true, err));
+    ATL_TRY(storage_holders_evict(marked->storage, marked->volume, NULL, err));
+    return replace_volume(marked, err);
 }
 
 static enum atl_code apply_waiting(const struct storage_replica *replica, struct marked *marked,
@@ -583,11 +563,12 @@ static enum atl_code apply_waiting(const struct storage_replica *replica, struct
     ATL_CLOSE_AT_EXIT int image = -1;
     if (replica->base != NULL && (old == NULL || strcmp(marked->mark, replica->base) != 0))
         return fail_outdated(replica->volume, err);
-    enum atl_code code = open_writable(marked, waiting_of(marked, replica->generation), &image, err);
-    if (code == ATL_OK)
-        code = replica->base != NULL ? apply_difference(marked, image, cancel, err)
-                                     : apply_whole(marked, image, old, cancel, err);
-    return code == ATL_OK ? write_mark(marked, replica->generation, err) : code;
+    ATL_TRY(open_writable(marked, waiting_of(marked, replica->generation), &image, err));
+    if (replica->base != NULL)
+        ATL_TRY(apply_difference(marked, image, cancel, err));
+    else
+        ATL_TRY(apply_whole(marked, image, old, cancel, err));
+    return write_mark(marked, replica->generation, err);
 }
 
 /* The waiting data goes last, so each earlier step can be repeated. promotes: an ordinary volume is fine. */
@@ -596,20 +577,16 @@ static enum atl_code settle_staged(const struct storage_replica *replica, struct
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     const Atoll__Storage__V1__WorkerVolume *waiting = NULL;
-    enum atl_code code = lock_mark(replica, true, marked, err);
-    if (code == ATL_OK)
-        code = look_up(marked, replica->volume->file, &found, err);
-    if (code == ATL_OK)
-        code = look_up(marked, waiting_of(marked, replica->generation), &waiting, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_mark(replica, true, marked, err));
+    ATL_TRY(look_up(marked, replica->volume->file, &found, err));
+    ATL_TRY(look_up(marked, waiting_of(marked, replica->generation), &waiting, err));
     const bool is_current = found != NULL && strcmp(marked->mark, replica->generation) == 0;
     const bool is_promoted = promotes && found != NULL && marked->mark[0] == '\0';
     if (waiting == NULL)
         return is_current || is_promoted ? ATL_OK : fail_outdated(replica->volume, err);
-    code = is_current ? ATL_OK : apply_waiting(replica, marked, found, cancel, err);
-    return code == ATL_OK ? remove_named(marked->storage, waiting_of(marked, replica->generation), err)
-                          : code;
+    if (!is_current)
+        ATL_TRY(apply_waiting(replica, marked, found, cancel, err));
+    return remove_named(marked->storage, waiting_of(marked, replica->generation), err);
 }
 
 static enum atl_code staged_settle(const struct storage_replica *replica, const atomic_bool *cancel,
@@ -623,9 +600,7 @@ static enum atl_code staged_open_settled(const struct storage_replica *replica, 
                                          struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
-    const enum atl_code code = lock_mark(replica, true, &marked, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_mark(replica, true, &marked, err));
     return strcmp(marked.mark, replica->generation) == 0
                ? storage_holders_open(replica->storage, replica->volume, NULL, ret_fd, err)
                : fail_outdated(replica->volume, err);
@@ -637,28 +612,26 @@ static enum atl_code staged_promote(const struct storage_replica *replica, const
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
     (void)bitmap;
-    enum atl_code code = settle_staged(replica, &marked, true, NULL, err);
-    if (code != ATL_OK || marked.mark[0] == '\0')
-        return code;
+    ATL_TRY(settle_staged(replica, &marked, true, NULL, err));
+    if (marked.mark[0] == '\0')
+        return ATL_OK;
     if (replica->volume->base)
-        code = storage_worker_call(replica->storage, &protect, err);
-    if (code == ATL_OK)
-        code = remove_companions(&marked, false, err);
-    return code == ATL_OK ? write_mark(&marked, "", err) : code;
+        ATL_TRY(storage_worker_call(replica->storage, &protect, err));
+    ATL_TRY(remove_companions(&marked, false, err));
+    return write_mark(&marked, "", err);
 }
 
 static enum atl_code staged_demote(const struct storage_replica *replica, struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code = lock_mark(replica, true, &marked, err);
-    if (code == ATL_OK && marked.mark[0] != '\0')
+    ATL_TRY(lock_mark(replica, true, &marked, err));
+    if (marked.mark[0] != '\0')
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
-    if (code == ATL_OK)
-        code = storage_holders_open(replica->storage, replica->volume, NULL, &fd, err);
-    if (code == ATL_OK && fsync(fd) != 0)
-        code = storage_folder_copy_fail(err, replica->volume->name);
-    return code == ATL_OK ? write_mark(&marked, replica->generation, err) : code;
+    ATL_TRY(storage_holders_open(replica->storage, replica->volume, NULL, &fd, err));
+    if (fsync(fd) != 0)
+        ATL_TRY(storage_folder_copy_fail(err, replica->volume->name));
+    return write_mark(&marked, replica->generation, err);
 }
 
 /* --- removal --- */
@@ -680,14 +653,11 @@ static enum atl_code drop_volume(const struct storage_replica *replica, bool exp
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     const char *file = replica->volume->file;
-    enum atl_code code = lock_mark(replica, true, &marked, err);
-    if (code == ATL_OK)
-        code = remove_named(replica->storage, next_of(&marked), err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_mark(replica, true, &marked, err));
+    ATL_TRY(remove_named(replica->storage, next_of(&marked), err));
     if (marked.mark[0] != '\0' || (expires && storage_kept_has_expired(file, replica->volume->vmid))) {
-        code = remove_named(replica->storage, file, err);
-        return code == ATL_OK ? write_mark(&marked, "", err) : code;
+        ATL_TRY(remove_named(replica->storage, file, err));
+        return write_mark(&marked, "", err);
     }
     const char *memory = atl_arena_format(&marked.arena, "vm-%" PRIu32 "-state-", replica->volume->vmid);
     return expires && strncmp(file, memory, strlen(memory)) == 0 ? keep_aside(replica->storage, file, err)
@@ -700,8 +670,8 @@ static enum atl_code drop_replicas(const struct storage_definition *storage, uin
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
-    enum atl_code code = storage_worker_call(storage, &call, err);
-    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+    ATL_TRY(storage_worker_call(storage, &call, err));
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name;
         struct storage_volume volume;
         const char *file = file_of_waiting(name);
@@ -710,12 +680,12 @@ static enum atl_code drop_replicas(const struct storage_definition *storage, uin
             !storage_manages(storage, &volume) || is_listed(&volume, keep, keep_count))
             continue;
         if (file != NULL)
-            code = remove_named(storage, name, err);
+            ATL_TRY(remove_named(storage, name, err));
         else
-            code = drop_volume(&(const struct storage_replica){.storage = storage, .volume = &volume},
-                               keep_count > 0, err);
+            ATL_TRY(drop_volume(&(const struct storage_replica){.storage = storage, .volume = &volume},
+                                keep_count > 0, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 const struct storage_replica_driver storage_replica_driver_streams = {

@@ -100,9 +100,7 @@ enum atl_code dir_open_parent(const struct storage_definition *storage, const st
     if (folder == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "storage '%s' has no folder for '%s'", storage->id,
                         volume->name);
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
     return dir_open_folder(root, folder, create, ret_fd, err);
 }
 
@@ -150,14 +148,12 @@ enum atl_code dir_create_folders(const struct storage_definition *storage, struc
                         "storage '%s' is not active: '%s' is not on a btrfs file system", storage->id,
                         storage->path);
     ATL_CLOSE_AT_EXIT int root = -1;
-    enum atl_code code = ATL_OK;
     if (storage->mountpoint != NULL && storage->create_base) /* create no folders below a missing mount */
-        code = check_mountpoint(storage, err);
-    if (code == ATL_OK && storage->path != NULL && storage->create_base &&
-        !files_exists(AT_FDCWD, storage->path))
-        code = create_base_folder(storage->path, err);
-    if (code == ATL_OK)
-        code = dir_open_root(storage, &root, err);
+        ATL_TRY(check_mountpoint(storage, err));
+    if (storage->path != NULL && storage->create_base && !files_exists(AT_FDCWD, storage->path))
+        ATL_TRY(create_base_folder(storage->path, err));
+    ATL_TRY(dir_open_root(storage, &root, err));
+    enum atl_code code = ATL_OK;
     for (uint32_t i = 0; code == ATL_OK && storage->create_subdirs && i < STORAGE_CONTENTS; i++) {
         ATL_CLOSE_AT_EXIT int folder = -1;
         enum storage_content content = i == STORAGE_ROOTDIR ? STORAGE_IMAGES : i;
@@ -174,9 +170,7 @@ enum atl_code dir_read_space(const struct storage_definition *storage, struct st
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     struct statvfs vfs;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
     if (fstatvfs(root, &vfs) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the disk usage of '%s': %s", storage->path,
                         strerror(errno));
@@ -272,9 +266,7 @@ static enum atl_code dir_prepare(const struct storage_definition *storage,
                             "'%s:%s' cannot be attached; import it with STORAGE:0,import-from=VOLUME",
                             storage->id, volume->name);
         struct atl_error cause = {0};
-        enum atl_code code = dir_open(storage, &link, &fd, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(dir_open(storage, &link, &fd, err));
         if (storage_read_image(fd, link.format, &image, &cause) != ATL_OK)
             return atl_fail(err, cause.code, NULL, "'%s:%s': %s", storage->id, link.name, cause.text);
         if (!image.has_external_files)
@@ -356,9 +348,7 @@ static enum atl_code dir_list(const struct storage_definition *storage, enum sto
                                                  STORAGE_BACKUP, STORAGE_SNIPPETS, STORAGE_IMPORT};
     struct list_op list_op = {.storage = storage, .fn = fn, .user = user};
     ATL_CLOSE_AT_EXIT int root = -1;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
     for (size_t i = 0; i < ATL_COUNT(kinds) && !list_op.end; i++) {
         enum storage_content kind = kinds[i];
         bool requested = content == STORAGE_CONTENTS || content == kind ||

@@ -59,9 +59,7 @@ enum atl_code dir_write_log(const struct storage_definition *storage, const stru
     ATL_CLOSE_AT_EXIT int folder = -1;
     if (!log_name(volume, name))
         return atl_fail(err, ATL_E_INVALID, "volid", "'%s' is not an archive", volume->name);
-    enum atl_code code = dir_open_parent(storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
     dir_temporary_name(temporary, sizeof temporary);
     return files_replace(folder, name, temporary, bytes, size, 0644) ? ATL_OK
                                                                      : dir_fail(err, "cannot write", name);

@@ -40,10 +40,9 @@ static enum atl_code copy_bitmap(const int *fds, const char *name, struct atl_er
                                  "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/4\"}}";
     const char *const argv[] = {"qemu-img", "bitmap", "--add",         "-g", "4M", "--merge", name,
                                 "-b",       source,   dir_qcow2_alone, name, NULL};
-    enum atl_code code = remove_bitmap(fds, name, err);
-    if (code != ATL_OK ||
-        storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, NULL) == ATL_OK)
-        return code;
+    ATL_TRY(remove_bitmap(fds, name, err));
+    if (storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, NULL) == ATL_OK)
+        return ATL_OK;
     return remove_bitmap(fds, name, err); /* an empty bitmap would claim that nothing has changed */
 }
 
@@ -54,17 +53,17 @@ static enum atl_code visit_bitmaps(int fd, bitmap_fn *fn, const int *fds, struct
     ATL_BUF_AT_EXIT struct atl_buf info = {0};
     const char *const argv[] = {"qemu-img", "info", "--output=json", dir_qcow2_alone, NULL};
     const struct storage_filter filter = {.input = fd, .consume = collect, .user = &info};
-    enum atl_code code = storage_run(
-        &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .filter = &filter}, err);
+    ATL_TRY(storage_run(
+        &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .filter = &filter}, err));
     const char *at = info.length > 0 ? strstr(info.data, "\"bitmaps\": [") : NULL;
     if (at == NULL)
-        return code;
-    while (code == ATL_OK && (at = strstr(at, NAME_MEMBER "atoll-")) != NULL) {
+        return ATL_OK;
+    while ((at = strstr(at, NAME_MEMBER "atoll-")) != NULL) {
         at += strlen(NAME_MEMBER);
         ATL_FREE_AT_EXIT char *name = atl_strndup(at, strcspn(at, "\""));
-        code = fn(fds, name, err);
+        ATL_TRY(fn(fds, name, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code dir_remove_bitmaps(int fd, struct atl_error *err)

@@ -42,9 +42,9 @@ static enum atl_code check_no_layers(const struct storage_definition *storage,
                                      const struct storage_volume *volume, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    const enum atl_code code = read_chain(storage, volume, &chain, err);
-    if (code != ATL_OK || chain.count < 2)
-        return code;
+    ATL_TRY(read_chain(storage, volume, &chain, err));
+    if (chain.count < 2)
+        return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; clone the VM, or delete them first",
                     volume->name);
 }
@@ -60,9 +60,7 @@ static enum atl_code add_layer_info(const struct storage_definition *storage,
     info->is_chain = chain.count > 0;
     if (code != ATL_OK || chain.count < 2)
         return code;
-    code = chain_open(&chain, chain.count, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(chain_open(&chain, chain.count, true, err));
     const struct chain_link *top = &chain.links[chain_top(&chain, chain.count)];
     info->size_bytes = top->image_bytes;
     for (size_t i = 1; i < chain.count; i++)
@@ -76,8 +74,8 @@ static enum atl_code dir_chain_inspect(const struct storage_definition *storage,
                                        const struct storage_volume *volume, struct storage_info *ret_info,
                                        struct atl_error *err)
 {
-    const enum atl_code code = dir->inspect(storage, volume, ret_info, err);
-    return code == ATL_OK ? add_layer_info(storage, volume, ret_info, err) : code;
+    ATL_TRY(dir->inspect(storage, volume, ret_info, err));
+    return add_layer_info(storage, volume, ret_info, err);
 }
 
 struct listing {
@@ -111,17 +109,16 @@ static enum atl_code dir_chain_prepare(const struct storage_definition *storage,
                                        struct storage_preparation *preparation, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    enum atl_code code = dir->prepare(storage, volume, preparation, err);
-    if (code == ATL_OK)
-        code = read_chain(storage, volume, &chain, err);
-    return code == ATL_OK && chain.count > 0 ? chain_prepare_layers(&chain, preparation, err) : code;
+    ATL_TRY(dir->prepare(storage, volume, preparation, err));
+    ATL_TRY(read_chain(storage, volume, &chain, err));
+    return chain.count > 0 ? chain_prepare_layers(&chain, preparation, err) : ATL_OK;
 }
 
 static enum atl_code dir_chain_open(const struct storage_definition *storage,
                                     const struct storage_volume *volume, int *ret_fd, struct atl_error *err)
 {
-    const enum atl_code code = check_no_layers(storage, volume, err);
-    return code == ATL_OK ? dir->open(storage, volume, ret_fd, err) : code;
+    ATL_TRY(check_no_layers(storage, volume, err));
+    return dir->open(storage, volume, ret_fd, err);
 }
 
 static enum atl_code dir_chain_flatten(const struct storage_definition *storage,
@@ -129,8 +126,8 @@ static enum atl_code dir_chain_flatten(const struct storage_definition *storage,
                                        const struct storage_folder_copy *control,
                                        struct storage_slot *ret_slot, struct atl_error *err)
 {
-    const enum atl_code code = check_no_layers(storage, volume, err);
-    return code == ATL_OK ? dir->flatten(storage, volume, control, ret_slot, err) : code;
+    ATL_TRY(check_no_layers(storage, volume, err));
+    return dir->flatten(storage, volume, control, ret_slot, err);
 }
 
 static enum atl_code dir_chain_open_source(const struct storage_definition *storage,
@@ -138,11 +135,10 @@ static enum atl_code dir_chain_open_source(const struct storage_definition *stor
                                            struct storage_source *source, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    enum atl_code code = read_chain(storage, volume, &chain, err);
-    if (code == ATL_OK)
-        code = dir->open_source(storage, volume, chain.count > 0 ? NULL : snapshot, source, err);
-    if (code != ATL_OK || chain.count == 0)
-        return code;
+    ATL_TRY(read_chain(storage, volume, &chain, err));
+    ATL_TRY(dir->open_source(storage, volume, chain.count > 0 ? NULL : snapshot, source, err));
+    if (chain.count == 0)
+        return ATL_OK;
     storage_close_fd(&source->fd); /* the base stays open */
     return chain_open_layers(&chain, snapshot, source, err);
 }
@@ -152,11 +148,9 @@ static enum atl_code dir_chain_grow(const struct storage_definition *storage,
                                     uint64_t *ret_size, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
-    enum atl_code code = read_chain(storage, volume, &chain, err);
-    if (code == ATL_OK && chain.count > 1)
-        code = chain_open(&chain, chain.count, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_chain(storage, volume, &chain, err));
+    if (chain.count > 1)
+        ATL_TRY(chain_open(&chain, chain.count, true, err));
     const struct storage_volume *top =
         chain.count > 1 ? &chain.links[chain_top(&chain, chain.count)].layer.device : volume;
     return dir->grow(storage, top, size_bytes, ret_size, err);
@@ -177,29 +171,29 @@ static enum atl_code dir_chain_snapshot(const struct storage_snapshot *snapshot,
                                         struct atl_error *err)
 {
     bool has_layers = false;
-    const enum atl_code code = is_chain(snapshot, &has_layers, err);
-    return code == ATL_OK ? (has_layers ? chain_snapshot : dir->snapshot)(snapshot, draft, err) : code;
+    ATL_TRY(is_chain(snapshot, &has_layers, err));
+    return (has_layers ? chain_snapshot : dir->snapshot)(snapshot, draft, err);
 }
 
 static enum atl_code dir_chain_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     bool has_layers = false;
-    const enum atl_code code = is_chain(snapshot, &has_layers, err);
-    return code == ATL_OK ? (has_layers ? chain_find_snapshot : dir->find_snapshot)(snapshot, err) : code;
+    ATL_TRY(is_chain(snapshot, &has_layers, err));
+    return (has_layers ? chain_find_snapshot : dir->find_snapshot)(snapshot, err);
 }
 
 static enum atl_code dir_chain_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     bool has_layers = false;
-    const enum atl_code code = is_chain(snapshot, &has_layers, err);
-    return code == ATL_OK ? (has_layers ? chain_roll_back : dir->roll_back)(snapshot, err) : code;
+    ATL_TRY(is_chain(snapshot, &has_layers, err));
+    return (has_layers ? chain_roll_back : dir->roll_back)(snapshot, err);
 }
 
 static enum atl_code dir_chain_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     bool has_layers = false;
-    const enum atl_code code = is_chain(snapshot, &has_layers, err);
-    return code == ATL_OK ? (has_layers ? chain_delete_snapshot : dir->delete_snapshot)(snapshot, err) : code;
+    ATL_TRY(is_chain(snapshot, &has_layers, err));
+    return (has_layers ? chain_delete_snapshot : dir->delete_snapshot)(snapshot, err);
 }
 
 static struct storage_driver driver;

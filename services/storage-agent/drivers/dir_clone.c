@@ -52,21 +52,21 @@ enum atl_code dir_make_base(const struct storage_definition *storage, const stru
                             const struct storage_volume *base, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code = volume->base ? ATL_OK : dir_rename(storage, volume, base, err);
-    if (code == ATL_OK)
-        code = storage_driver_dir.open(storage, base, &fd, err);
-    if (code == ATL_OK && base->format != STORAGE_SUBVOL && files_fchmod(fd, BASE_MODE) < 0)
+    if (!volume->base)
+        ATL_TRY(dir_rename(storage, volume, base, err));
+    ATL_TRY(storage_driver_dir.open(storage, base, &fd, err));
+    if (base->format != STORAGE_SUBVOL && files_fchmod(fd, BASE_MODE) < 0)
         return dir_fail(err, "cannot protect", base->name);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code dir_check_copy(const struct storage_definition *storage, int source, uint64_t bytes,
                              struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK || (source >= 0 && storage_folder_copy_has_reflinks(source, root)))
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
+    if (source >= 0 && storage_folder_copy_has_reflinks(source, root))
+        return ATL_OK;
     return dir_check_space(storage, bytes, err);
 }
 
@@ -93,24 +93,19 @@ enum atl_code dir_link(const struct storage_definition *storage, const struct st
     struct storage_slot slot = {.fd = -1};
     struct storage_info info = {0};
     struct storage_plan plan = {0};
-    enum atl_code code = storage_driver_dir.inspect(storage, base, &info, err);
+    ATL_TRY(storage_driver_dir.inspect(storage, base, &info, err));
     const struct storage_alloc_options options = {
         .vmid = vmid, .format = "qcow2", .size_bytes = info.size_bytes};
-    if (code == ATL_OK)
-        code = dir_check_space(storage, LINK_BYTES, err);
-    if (code == ATL_OK)
-        code = storage_plan_alloc(storage, &options, &plan, err);
-    if (code == ATL_OK)
-        code = dir_reserve(storage, &plan, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_check_space(storage, LINK_BYTES, err));
+    ATL_TRY(storage_plan_alloc(storage, &options, &plan, err));
+    ATL_TRY(dir_reserve(storage, &plan, &slot, err));
     const char *backing = atl_arena_format(&arena, "../%s", base->name);
     const char *format = storage_format_to_text(base->format);
     const char *size = atl_arena_format(&arena, "%" PRIu64, info.size_bytes);
     const char *const argv[] = {"qemu-img", "create",          "-q", "-u", "-fqcow2", "-b", backing, "-F",
                                 format,     "/proc/self/fd/3", size, NULL};
     const struct storage_run run = {.argv = argv, .fds = &slot.fd, .fd_count = 1, .timeout = 50 * ATL_SECOND};
-    code = storage_volume_link(base, &slot.volume, ret_volume, err);
+    enum atl_code code = storage_volume_link(base, &slot.volume, ret_volume, err);
     if (code == ATL_OK)
         code = storage_run(&run, err);
     if (code == ATL_OK)
@@ -126,9 +121,9 @@ static enum atl_code open_base(const struct storage_definition *storage, const s
 {
     struct storage_image image = {0};
     struct storage_volume base;
-    enum atl_code code = storage_read_image(source->fd, volume->format, &image, err);
-    if (code != ATL_OK || !image.has_external_files)
-        return code;
+    ATL_TRY(storage_read_image(source->fd, volume->format, &image, err));
+    if (!image.has_external_files)
+        return ATL_OK;
     if (volume->format != STORAGE_QCOW2 ||
         storage_volume_parse_name(volume->parent, NULL, &base, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL,

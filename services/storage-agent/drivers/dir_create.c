@@ -129,9 +129,7 @@ static enum atl_code reserve_name(const struct reserve_op *reserve_op, const str
     for (int i = 0; i < NAME_TRIES; i++) {
         struct storage_plan plan = *requested;
         if (plan.next_free) {
-            enum atl_code code = dir_find_disk(reserve_op->folder, &plan, disk, &disk, err);
-            if (code != ATL_OK)
-                return code;
+            ATL_TRY(dir_find_disk(reserve_op->folder, &plan, disk, &disk, err));
             storage_plan_name(&plan, disk);
         }
         if (create_placeholder(reserve_op, plan.volume.file) == 0) {
@@ -166,17 +164,14 @@ enum atl_code dir_reserve(const struct storage_definition *storage, const struct
     struct storage_slot slot = {.fd = -1};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = dir_open_parent(storage, &plan->volume, true, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(storage, &plan->volume, true, &folder, err));
     dir_temporary_name(slot.temporary, sizeof slot.temporary);
     struct reserve_op reserve_op = {.folder = folder, .temporary = slot.temporary};
-    code = reserve_name(&reserve_op, plan, &slot.volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(reserve_name(&reserve_op, plan, &slot.volume, err));
     slot.reserved = true;
     (void)atl_copy(slot.folder, sizeof slot.folder, storage_volume_folder(storage, &slot.volume, &arena));
     slot.fd = create_temporary(folder, &slot);
+    enum atl_code code = ATL_OK;
     if (slot.fd < 0) {
         code = dir_fail(err, "cannot create volume", slot.volume.name);
         (void)files_unlinkat(folder, slot.volume.file, 0);
@@ -193,9 +188,7 @@ enum atl_code dir_begin_successor(const struct storage_definition *storage,
     struct storage_slot slot = {.volume = *volume};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLOSE_AT_EXIT int folder = -1;
-    const enum atl_code code = dir_open_parent(storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
     dir_temporary_name(slot.temporary, sizeof slot.temporary);
     (void)atl_copy(slot.folder, sizeof slot.folder, storage_volume_folder(storage, volume, &arena));
     slot.fd = create_temporary(folder, &slot);
@@ -210,9 +203,7 @@ enum atl_code dir_receive(const struct storage_definition *storage, struct stora
 {
     struct storage_slot slot = {.fd = -1, .folder = "."};
     ATL_CLOSE_AT_EXIT int root = -1;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
     dir_temporary_name(slot.temporary, sizeof slot.temporary);
     slot.fd = files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (slot.fd < 0)
@@ -226,11 +217,8 @@ enum atl_code dir_resume(const struct storage_definition *storage, struct storag
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code == ATL_OK)
-        code = dir_open_folder(root, slot->folder, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
+    ATL_TRY(dir_open_folder(root, slot->folder, false, &folder, err));
     slot->fd = files_openat(folder, slot->temporary, O_RDWR | O_NOFOLLOW | O_CLOEXEC, 0);
     if (slot->fd < 0 || flock(slot->fd, LOCK_EX | LOCK_NB) < 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "the uploaded file is missing, upload it again");
@@ -276,13 +264,9 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     /* This comes first, because a share that is busy writing may seem to hang. */
     if ((slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) < 0)
         return dir_fail(err, "cannot write", slot->volume.name);
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code == ATL_OK)
-        code = dir_open_folder(root, slot->folder, false, &from, err);
-    if (code == ATL_OK)
-        code = dir_open_parent(storage, &slot->volume, true, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
+    ATL_TRY(dir_open_folder(root, slot->folder, false, &from, err));
+    ATL_TRY(dir_open_parent(storage, &slot->volume, true, &folder, err));
     if (slot->volume.format == STORAGE_SUBVOL)
         return commit_folder(folder, slot, err);
     /* ISO images and templates are world-readable; guest disks are not. */
@@ -370,9 +354,9 @@ enum atl_code dir_fill(const struct storage_definition *storage, const struct st
                        uint64_t size_bytes, const struct storage_fs_options *fs,
                        const struct storage_folder_copy *control, struct atl_error *err)
 {
-    enum atl_code code = write_image(storage, slot, size_bytes, control, err);
-    if (code != ATL_OK || fs == NULL || fs->filesystem == NULL)
-        return code;
+    ATL_TRY(write_image(storage, slot, size_bytes, control, err));
+    if (fs == NULL || fs->filesystem == NULL)
+        return ATL_OK;
     return storage_make_file_system(slot->fd, fs, true, control, err);
 }
 
@@ -381,17 +365,14 @@ enum atl_code dir_alloc(const struct storage_definition *storage, const struct s
                         struct atl_error *err)
 {
     struct storage_slot slot = {.fd = -1};
-    enum atl_code code = ATL_OK;
     if (plan->volume.format == STORAGE_SUBVOL) {
         ATL_CLOSE_AT_EXIT int folder = -1;
-        code = dir_open_parent(storage, &plan->volume, true, &folder, err);
+        ATL_TRY(dir_open_parent(storage, &plan->volume, true, &folder, err));
         struct reserve_op reserve_op = {.folder = folder};
-        return code != ATL_OK ? code : reserve_name(&reserve_op, plan, ret_volume, err);
+        return reserve_name(&reserve_op, plan, ret_volume, err);
     }
-    code = dir_reserve(storage, plan, &slot, err);
-    if (code != ATL_OK)
-        return code;
-    code = dir_fill(storage, &slot, plan->size_bytes, fs, NULL, err);
+    ATL_TRY(dir_reserve(storage, plan, &slot, err));
+    enum atl_code code = dir_fill(storage, &slot, plan->size_bytes, fs, NULL, err);
     struct storage_volume volume = slot.volume;
     if (code == ATL_OK)
         code = dir_commit(storage, &slot, err);
@@ -411,9 +392,7 @@ static enum atl_code grow_file(int fd, const struct storage_volume *volume, uint
             return dir_fail(err, "cannot grow", volume->name);
         return fsync(fd) < 0 ? dir_fail(err, "cannot grow", volume->name) : ATL_OK;
     }
-    enum atl_code code = dir_remove_bitmaps(fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_remove_bitmaps(fd, err));
     char size_text[32];
     (void)snprintf(size_text, sizeof size_text, "%" PRIu64, size);
     const char *const argv[] = {"qemu-img", "resize", "-q", dir_qcow2_alone, size_text, NULL};
@@ -428,9 +407,7 @@ enum atl_code dir_grow(const struct storage_definition *storage, const struct st
     if (volume->format != STORAGE_RAW && volume->format != STORAGE_QCOW2)
         return atl_fail(err, ATL_E_INVALID, "size", "a volume of format '%s' cannot be grown",
                         storage_format_to_text(volume->format));
-    enum atl_code code = storage_driver_dir.inspect(storage, volume, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_driver_dir.inspect(storage, volume, &info, err));
     uint64_t size = storage_size_round(size_bytes);
     if (size > STORAGE_SIZE_MAX)
         return atl_fail(err, ATL_E_INVALID, "size", "%" PRIu64 " bytes exceed the maximum volume size",
@@ -443,9 +420,7 @@ enum atl_code dir_grow(const struct storage_definition *storage, const struct st
     if (size == info.size_bytes)
         return ATL_OK;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    code = dir_open_parent(storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
     ATL_CLOSE_AT_EXIT int fd =
         files_openat(folder, volume->file, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0)

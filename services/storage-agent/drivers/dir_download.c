@@ -16,9 +16,7 @@ enum atl_code dir_begin_download(const struct storage_definition *storage, struc
                                  struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
-    enum atl_code code = dir_open_root(storage, &root, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_root(storage, &root, err));
     for (int i = 0; i < TRIES; i++) { /* a sweep may remove the file before it is locked */
         struct storage_slot slot = {.folder = "."};
         struct stat st;

@@ -93,14 +93,13 @@ static enum atl_code apply_state(struct flatten_op *op, const char *snapshot, st
 static enum atl_code copy_states(struct flatten_op *op, struct atl_error *err)
 {
     const char *const *names = dir_internal_snapshots(op->source.fd, &op->arena);
-    enum atl_code code = convert_state(op, names[0], op->result->fd, err);
-    for (const char *const *name = names; code == ATL_OK && *name != NULL; name++) {
+    ATL_TRY(convert_state(op, names[0], op->result->fd, err));
+    for (const char *const *name = names; *name != NULL; name++) {
         const char *const argv[] = {"qemu-img", "snapshot", "-c", *name, "/proc/self/fd/5", NULL};
-        code = run_tool(op, argv, err);
-        if (code == ATL_OK)
-            code = apply_state(op, name[1], err);
+        ATL_TRY(run_tool(op, argv, err));
+        ATL_TRY(apply_state(op, name[1], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code dir_flatten(const struct storage_definition *storage, const struct storage_volume *volume,
@@ -114,17 +113,15 @@ enum atl_code dir_flatten(const struct storage_definition *storage, const struct
                             .result = ret_slot,
                             .state = {.fd = -1},
                             .changes = {.fd = -1}};
-    enum atl_code code = dir_open_source(storage, volume, NULL, &op.source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_source(storage, volume, NULL, &op.source, err));
     if (op.source.base_fd < 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a linked clone", volume->name);
     const uint64_t bytes =
         storage_folder_copy_measure(op.source.fd) + storage_folder_copy_measure(op.source.base_fd);
     const bool has_snapshots = dir_internal_snapshots(op.source.fd, &op.arena)[0] != NULL;
-    code = dir_check_space(storage, has_snapshots ? 2 * bytes : bytes, err);
+    ATL_TRY(dir_check_space(storage, has_snapshots ? 2 * bytes : bytes, err));
     struct storage_slot *const slots[] = {&op.state, &op.changes, ret_slot};
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(slots); i++)
-        code = dir_receive(storage, slots[i], err);
-    return code == ATL_OK ? copy_states(&op, err) : code;
+    for (size_t i = 0; i < ATL_COUNT(slots); i++)
+        ATL_TRY(dir_receive(storage, slots[i], err));
+    return copy_states(&op, err);
 }

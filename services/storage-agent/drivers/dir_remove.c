@@ -55,15 +55,14 @@ static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_n
         (void)files_unlinkat(fd, heap_name, AT_REMOVEDIR);
         return code;
     }
-    enum atl_code code = ATL_OK;
-    for (unsigned int done = 0; code == ATL_OK && done < next; done++) {
+    for (unsigned int done = 0; done < next; done++) {
         char number[16];
         (void)snprintf(number, sizeof number, "%u", done);
-        code = empty_folder(heap, number, &next, err);
+        ATL_TRY(empty_folder(heap, number, &next, err));
     }
-    if (code == ATL_OK && files_unlinkat(fd, heap_name, AT_REMOVEDIR) < 0)
-        code = dir_fail(err, "cannot remove folder", heap_name);
-    return code;
+    if (files_unlinkat(fd, heap_name, AT_REMOVEDIR) < 0)
+        ATL_TRY(dir_fail(err, "cannot remove folder", heap_name));
+    return ATL_OK;
 }
 
 /* Removes a file or an empty folder; a folder with content is opened instead. A mount point is an error. */
@@ -179,18 +178,17 @@ enum atl_code dir_mark(const struct storage_definition *storage, const struct st
     if (notes != NULL && strlen(notes) >= sizeof info.notes)
         return atl_fail(err, ATL_E_INVALID, "notes", "notes are longer than %zu bytes",
                         sizeof info.notes - 1);
-    enum atl_code code = storage_driver_dir.inspect(storage, volume, &info, err);
-    if (code == ATL_OK)
-        code = dir_open_parent(storage, volume, false, &folder, err);
-    if (code == ATL_OK && notes != NULL) {
+    ATL_TRY(storage_driver_dir.inspect(storage, volume, &info, err));
+    ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
+    if (notes != NULL) {
         sidecar_name(name, sizeof name, volume, "notes");
-        code = write_notes(folder, name, notes, err);
+        ATL_TRY(write_notes(folder, name, notes, err));
     }
-    if (code == ATL_OK && protected != NULL) {
+    if (protected != NULL) {
         sidecar_name(name, sizeof name, volume, "protected");
-        code = write_protection(folder, name, *protected, err);
+        ATL_TRY(write_protection(folder, name, *protected, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code remove_file(int folder, const struct storage_volume *volume, struct atl_error *err)

@@ -79,11 +79,11 @@ static enum atl_code lock_folder(const struct storage_definition *storage,
                                  const struct storage_volume *volume, bool create, int *ret_fd,
                                  struct atl_error *err)
 {
-    enum atl_code code = dir_open_parent(storage, volume, create, ret_fd, err);
-    while (code == ATL_OK && flock(*ret_fd, LOCK_EX) < 0)
+    ATL_TRY(dir_open_parent(storage, volume, create, ret_fd, err));
+    while (flock(*ret_fd, LOCK_EX) < 0)
         if (errno != EINTR)
-            code = dir_fail(err, "cannot lock the folder of", volume->name);
-    return code;
+            ATL_TRY(dir_fail(err, "cannot lock the folder of", volume->name));
+    return ATL_OK;
 }
 
 /* --- source --- */
@@ -105,25 +105,19 @@ static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t n
     const struct side_name name = side_name(replica->volume, "out");
     struct storage_info info = {0};
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = storage_driver_dir.inspect(replica->storage, replica->volume, &info, err);
-    if (code == ATL_OK)
-        code = dir_unstage(replica, err);
-    if (code == ATL_OK)
-        code = dir_check_space(replica->storage, needed_bytes + SPARE_BYTES, err);
-    if (code == ATL_OK)
-        code = dir_open_parent(replica->storage, replica->volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_driver_dir.inspect(replica->storage, replica->volume, &info, err));
+    ATL_TRY(dir_unstage(replica, err));
+    ATL_TRY(dir_check_space(replica->storage, needed_bytes + SPARE_BYTES, err));
+    ATL_TRY(dir_open_parent(replica->storage, replica->volume, false, &folder, err));
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, name.text, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0)
         return dir_fail(err, "cannot create", name.text);
     const char *size = atl_arena_format(arena, "%" PRIu64, info.size_bytes);
     const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", "/proc/self/fd/3", size, NULL};
-    code = storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err);
-    if (code == ATL_OK)
-        reply->image = atl_arena_format(arena, "%s" INFIX "out",
-                                        storage_volume_path(replica->storage, replica->volume, arena));
-    return code;
+    ATL_TRY(storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err));
+    reply->image = atl_arena_format(arena, "%s" INFIX "out",
+                                    storage_volume_path(replica->storage, replica->volume, arena));
+    return ATL_OK;
 }
 
 static enum atl_code dir_open_staged(const struct storage_replica *replica, int *ret_fd,
@@ -131,9 +125,7 @@ static enum atl_code dir_open_staged(const struct storage_replica *replica, int 
 {
     const struct side_name name = side_name(replica->volume, "out");
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = dir_open_parent(replica->storage, replica->volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(replica->storage, replica->volume, false, &folder, err));
     int fd = open_file(folder, name.text, O_RDONLY);
     if (fd < 0)
         return dir_fail(err, "cannot open", name.text);
@@ -189,19 +181,15 @@ static enum atl_code dir_receive_replica(const struct storage_replica *replica, 
     waiting.format = STORAGE_QCOW2;
     if (!atl_copy(waiting.file, sizeof waiting.file, name.text))
         return atl_fail(err, ATL_E_INVALID, NULL, "the name of volume '%s' is too long", volume->name);
-    enum atl_code code = lock_folder(replica->storage, volume, true, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_folder(replica->storage, volume, true, &folder, err));
     if (!replace && files_exists(folder, volume->file) && !files_exists(folder, mark.text))
         return atl_fail(err, ATL_E_EXISTS, NULL,
                         "volume '%s:%s' exists and is not a replica; delete it there", volume->storage,
                         volume->name);
-    code = remove_waiting(folder, volume, err);
-    if (code == ATL_OK)
-        code = dir_receive(replica->storage, ret_slot, err);
-    if (code == ATL_OK)
-        ret_slot->volume = waiting;
-    return code;
+    ATL_TRY(remove_waiting(folder, volume, err));
+    ATL_TRY(dir_receive(replica->storage, ret_slot, err));
+    ret_slot->volume = waiting;
+    return ATL_OK;
 }
 
 /* Writes the image into the file `name`. A difference keeps the other blocks; a whole disk starts afresh. */
@@ -221,10 +209,10 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     const int fds[] = {from, to};
     const struct storage_run run = {
         .argv = replica->base != NULL ? commit : convert, .fds = fds, .fd_count = 2, .cancel = cancel};
-    enum atl_code code = storage_run(&run, err);
-    if (code == ATL_OK && replica->volume->format == STORAGE_QCOW2) /* a migration brings those of backups */
-        code = dir_copy_bitmaps(from, to, err);
-    return code == ATL_OK && fsync(to) < 0 ? dir_fail(err, "cannot write", name) : code;
+    ATL_TRY(storage_run(&run, err));
+    if (replica->volume->format == STORAGE_QCOW2) /* a migration brings those of backups */
+        ATL_TRY(dir_copy_bitmaps(from, to, err));
+    return fsync(to) < 0 ? dir_fail(err, "cannot write", name) : ATL_OK;
 }
 
 /* Renames an original, with the copies that are its snapshots, before a replica takes its name. */
@@ -286,20 +274,17 @@ static enum atl_code apply_data(const struct storage_replica *replica, int folde
     const struct side_name data = side_name(volume, replica->generation);
     const struct side_name converted = side_name(volume, "raw");
     const char *whole = volume->format != STORAGE_QCOW2 ? converted.text : data.text;
-    enum atl_code code = ATL_OK;
     if (replica->base != NULL)
-        code = write_blocks(replica, folder, volume->file, cancel, err);
+        ATL_TRY(write_blocks(replica, folder, volume->file, cancel, err));
     else if (volume->format != STORAGE_QCOW2)
-        code = write_blocks(replica, folder, converted.text, cancel, err);
-    if (code == ATL_OK && replica->base == NULL)
-        code = keep_original(folder, volume, err);
-    if (code == ATL_OK)
-        code = write_mark(folder, replica, err);
-    if (code == ATL_OK && replica->base == NULL && files_renameat(folder, whole, folder, volume->file) < 0)
-        code = dir_fail(err, "cannot replace", volume->name);
-    if (code == ATL_OK)
-        code = remove_file(folder, data.text, err);
-    return code == ATL_OK ? sync_folder(folder, volume, err) : code;
+        ATL_TRY(write_blocks(replica, folder, converted.text, cancel, err));
+    if (replica->base == NULL)
+        ATL_TRY(keep_original(folder, volume, err));
+    ATL_TRY(write_mark(folder, replica, err));
+    if (replica->base == NULL && files_renameat(folder, whole, folder, volume->file) < 0)
+        ATL_TRY(dir_fail(err, "cannot replace", volume->name));
+    ATL_TRY(remove_file(folder, data.text, err));
+    return sync_folder(folder, volume, err);
 }
 
 static enum atl_code fail_outdated(const struct storage_volume *volume, struct atl_error *err)
@@ -324,8 +309,8 @@ static enum atl_code dir_settle(const struct storage_replica *replica, const ato
                                 struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = lock_folder(replica->storage, replica->volume, false, &folder, err);
-    return code == ATL_OK ? settle_locked(replica, folder, cancel, err) : code;
+    ATL_TRY(lock_folder(replica->storage, replica->volume, false, &folder, err));
+    return settle_locked(replica, folder, cancel, err);
 }
 
 static enum atl_code dir_open_settled(const struct storage_replica *replica, int *ret_fd,
@@ -333,9 +318,7 @@ static enum atl_code dir_open_settled(const struct storage_replica *replica, int
 {
     const struct storage_volume *volume = replica->volume;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = lock_folder(replica->storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_folder(replica->storage, volume, false, &folder, err));
     return is_at(folder, volume, replica->generation)
                ? storage_driver_dir.open(replica->storage, volume, ret_fd, err)
                : fail_outdated(volume, err);
@@ -357,22 +340,18 @@ static enum atl_code dir_promote(const struct storage_replica *replica, const ch
     const struct side_name mark = side_name(volume, "at");
     const struct side_name data = side_name(volume, replica->generation);
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = lock_folder(replica->storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_folder(replica->storage, volume, false, &folder, err));
     if (files_exists(folder, volume->file) && !files_exists(folder, mark.text) &&
         !files_exists(folder, data.text))
         return ATL_OK; /* an earlier call has promoted it */
-    code = settle_locked(replica, folder, NULL, err);
-    if (code == ATL_OK && volume->base)
-        code = dir_make_base(replica->storage, volume, volume, err);
-    else if (code == ATL_OK && bitmap != NULL && volume->format == STORAGE_QCOW2)
+    ATL_TRY(settle_locked(replica, folder, NULL, err));
+    if (volume->base)
+        ATL_TRY(dir_make_base(replica->storage, volume, volume, err));
+    else if (bitmap != NULL && volume->format == STORAGE_QCOW2)
         add_bitmap(folder, volume, bitmap);
-    if (code == ATL_OK)
-        code = remove_waiting(folder, volume, err);
-    if (code == ATL_OK)
-        code = remove_file(folder, mark.text, err);
-    return code == ATL_OK ? sync_folder(folder, volume, err) : code;
+    ATL_TRY(remove_waiting(folder, volume, err));
+    ATL_TRY(remove_file(folder, mark.text, err));
+    return sync_folder(folder, volume, err);
 }
 
 /* Only a guest of this node protects the base from removal, so a replica must not depend on it. */
@@ -390,24 +369,18 @@ static enum atl_code flatten_clone(const struct storage_replica *replica, int fo
     const int fds[] = {fd, base};
     const char *chain = chain_onto(source.base_format);
     const char *const argv[] = {"qemu-img", "rebase", "-q", "-b", "", chain, NULL};
-    code = dir_check_space(replica->storage, storage_folder_copy_measure(base) + SPARE_BYTES, err);
-    return code == ATL_OK
-               ? storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, err)
-               : code;
+    ATL_TRY(dir_check_space(replica->storage, storage_folder_copy_measure(base) + SPARE_BYTES, err));
+    return storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, err);
 }
 
 static enum atl_code dir_demote(const struct storage_replica *replica, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = lock_folder(replica->storage, replica->volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(lock_folder(replica->storage, replica->volume, false, &folder, err));
     const struct side_name mark = side_name(replica->volume, "at");
     if (files_exists(folder, mark.text))
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' is already a replica", replica->volume->name);
-    code = flatten_clone(replica, folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(flatten_clone(replica, folder, err));
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDONLY);
     if (fd < 0 || fsync(fd) < 0)
         return dir_fail(err, "cannot write", replica->volume->name);
@@ -439,10 +412,10 @@ static bool find_dropped(const char *name, const struct storage_volume *any, cha
 static enum atl_code drop_volume(int folder, const struct storage_volume *volume, struct atl_error *err)
 {
     const struct side_name mark = side_name(volume, "at");
-    enum atl_code code = remove_waiting(folder, volume, err);
-    if (code == ATL_OK && files_exists(folder, mark.text))
-        code = remove_file(folder, volume->file, err);
-    return code == ATL_OK ? remove_file(folder, mark.text, err) : code;
+    ATL_TRY(remove_waiting(folder, volume, err));
+    if (files_exists(folder, mark.text))
+        ATL_TRY(remove_file(folder, volume->file, err));
+    return remove_file(folder, mark.text, err);
 }
 
 /* A failover drops the snapshots, so their memory on the old node has no user. It expires with the disks. */
@@ -480,19 +453,19 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
         names[count++] = atl_arena_strdup(&arena, entry->d_name);
     }
     (void)closedir(stream);
-    for (size_t i = 0; code == ATL_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct storage_volume volume;
         if (find_dropped(names[i], &any, keep, keep_count, &volume))
-            code = drop_volume(folder, &volume, err);
+            ATL_TRY(drop_volume(folder, &volume, err));
         /* Only a run names volumes to keep. Otherwise the guest may be here and use the kept volume. */
         else if (keep_count > 0 && !is_kept(names[i], keep, keep_count))
-            code = storage_kept_has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
-                                                            : keep_memory(folder, names[i], vmid, err);
+            ATL_TRY(storage_kept_has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
+                                                             : keep_memory(folder, names[i], vmid, err));
     }
-    if (code == ATL_OK && keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
+    if (keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
         (void)files_unlinkat(root, storage_volume_folder(storage, &any, &arena),
                              AT_REMOVEDIR); /* if it is empty */
-    return code;
+    return ATL_OK;
 }
 
 const struct storage_replica_driver storage_replica_driver_dir = {

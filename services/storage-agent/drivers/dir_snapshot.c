@@ -47,8 +47,8 @@ static enum atl_code remove_entry(int folder, const char *name, struct atl_error
 
 static enum atl_code remove_draft(int folder, const struct copy_names *names, struct atl_error *err)
 {
-    enum atl_code code = remove_entry(folder, names->stamp, err);
-    return code == ATL_OK ? remove_entry(folder, names->draft, err) : code;
+    ATL_TRY(remove_entry(folder, names->stamp, err));
+    return remove_entry(folder, names->draft, err);
 }
 
 static enum atl_code sync_entry(int fd, const struct storage_volume *volume, struct atl_error *err)
@@ -60,9 +60,9 @@ static enum atl_code sync_entry(int fd, const struct storage_volume *volume, str
 enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t bytes, struct atl_error *err)
 {
     struct storage_usage usage = {0};
-    enum atl_code code = storage_driver_dir.read_usage(storage, &usage, err);
-    if (code != ATL_OK || bytes <= usage.avail_bytes)
-        return code;
+    ATL_TRY(storage_driver_dir.read_usage(storage, &usage, err));
+    if (bytes <= usage.avail_bytes)
+        return ATL_OK;
     return atl_fail(err, ATL_E_LIMIT, NULL,
                     "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64 " MiB are free",
                     storage->id, (bytes >> 20) + 1, usage.avail_bytes >> 20);
@@ -75,11 +75,9 @@ static enum atl_code run_internal(const struct storage_snapshot *snapshot, const
                                   struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
-    enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &fd, err);
-    if (code == ATL_OK && strcmp(action, "-a") == 0)
-        code = dir_remove_bitmaps(fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_driver_dir.open(snapshot->storage, snapshot->volume, &fd, err));
+    if (strcmp(action, "-a") == 0)
+        ATL_TRY(dir_remove_bitmaps(fd, err));
     const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, dir_qcow2_alone, NULL};
     return storage_run(
         &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .writes_first = true}, err);
@@ -136,11 +134,11 @@ static bool has_internal(int fd, const char *name)
 
 static enum atl_code take_internal(const struct storage_snapshot *snapshot, bool draft, struct atl_error *err)
 {
-    enum atl_code code = dir_check_space(snapshot->storage, INTERNAL_SNAPSHOT_BYTES, err);
-    if (code != ATL_OK || draft)
-        return code;
-    code = delete_internal(snapshot, err);
-    return code == ATL_OK ? run_internal(snapshot, "-c", err) : code;
+    ATL_TRY(dir_check_space(snapshot->storage, INTERNAL_SNAPSHOT_BYTES, err));
+    if (draft)
+        return ATL_OK;
+    ATL_TRY(delete_internal(snapshot, err));
+    return run_internal(snapshot, "-c", err);
 }
 
 /* --- as a copy --- */
@@ -170,13 +168,11 @@ static enum atl_code write_stamp(int folder, const char *name, time_t started_at
 
 static enum atl_code publish_draft(int folder, const struct copy_names *names, struct atl_error *err)
 {
-    enum atl_code code = remove_entry(folder, names->stamp, err);
-    if (code == ATL_OK)
-        code = remove_entry(folder, names->whole, err);
-    if (code == ATL_OK &&
-        (files_renameat(folder, names->draft, folder, names->whole) < 0 || fsync(folder) < 0))
+    ATL_TRY(remove_entry(folder, names->stamp, err));
+    ATL_TRY(remove_entry(folder, names->whole, err));
+    if (files_renameat(folder, names->draft, folder, names->whole) < 0 || fsync(folder) < 0)
         return dir_fail(err, "cannot rename the snapshot to", names->whole);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code take_copy(const struct storage_snapshot *snapshot, int folder, bool draft,
@@ -186,26 +182,20 @@ static enum atl_code take_copy(const struct storage_snapshot *snapshot, int fold
     const time_t started_at = time(NULL) - CLOCK_MARGIN_S;
     ATL_CLOSE_AT_EXIT int source = -1;
     struct stat stamp;
-    enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_driver_dir.open(snapshot->storage, snapshot->volume, &source, err));
     if (!draft && files_stat(folder, names.stamp, &stamp) == 0)
         snapshot->folder_copy->copied_at = stamp.st_mtim.tv_sec;
     else
-        code = start_draft(snapshot, folder, source, &names, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(start_draft(snapshot, folder, source, &names, err));
     ATL_CLOSE_AT_EXIT int target = open_entry(folder, names.draft, snapshot->volume, O_RDWR | O_CREAT);
     if (target < 0)
         return dir_fail(err, "cannot open", names.draft);
     /* The guest is frozen during the second pass, so that pass does not sync the whole file system. */
     snapshot->folder_copy->syncs =
         snapshot->folder_copy->copied_at != 0 && snapshot->volume->format == STORAGE_SUBVOL;
-    code = storage_folder_copy(snapshot->folder_copy, source, target, err);
-    if (code == ATL_OK && !snapshot->folder_copy->syncs)
-        code = sync_entry(target, snapshot->volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_folder_copy(snapshot->folder_copy, source, target, err));
+    if (!snapshot->folder_copy->syncs)
+        ATL_TRY(sync_entry(target, snapshot->volume, err));
     return draft ? write_stamp(folder, names.stamp, started_at, err) : publish_draft(folder, &names, err);
 }
 
@@ -213,9 +203,7 @@ enum atl_code dir_open_snapshot(const struct storage_definition *storage, const 
                                 const char *name, int *ret_fd, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = dir_open_parent(storage, volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
     const struct copy_names names = names_of(volume, name);
     int fd = open_entry(folder, names.whole, volume, O_RDONLY);
     if (fd < 0)
@@ -231,10 +219,8 @@ enum atl_code dir_snapshot(const struct storage_snapshot *snapshot, bool draft, 
     if (snapshot->volume->format == STORAGE_QCOW2)
         return take_internal(snapshot, draft, err);
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
-    code = take_copy(snapshot, folder, draft, err);
+    ATL_TRY(dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err));
+    enum atl_code code = take_copy(snapshot, folder, draft, err);
     const struct copy_names names = names_of(snapshot->volume, snapshot->name);
     if (code != ATL_OK)
         (void)remove_draft(folder, &names, NULL); /* the removal of the snapshot retries */
@@ -247,17 +233,14 @@ enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_
         return run_internal(snapshot, "-a", err);
     ATL_CLOSE_AT_EXIT int folder = -1;
     ATL_CLOSE_AT_EXIT int source = -1;
-    enum atl_code code = dir_open_snapshot(snapshot->storage, snapshot->volume, snapshot->name, &source, err);
-    if (code == ATL_OK)
-        code = dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(dir_open_snapshot(snapshot->storage, snapshot->volume, snapshot->name, &source, err));
+    ATL_TRY(dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err));
     ATL_CLOSE_AT_EXIT int target = open_entry(folder, snapshot->volume->file, snapshot->volume, O_RDWR);
     if (target < 0)
         return dir_fail(err, "cannot open", snapshot->volume->name);
     snapshot->folder_copy->total_bytes = storage_folder_copy_measure(source);
-    code = storage_folder_copy(snapshot->folder_copy, source, target, err);
-    return code == ATL_OK ? sync_entry(target, snapshot->volume, err) : code;
+    ATL_TRY(storage_folder_copy(snapshot->folder_copy, source, target, err));
+    return sync_entry(target, snapshot->volume, err);
 }
 
 enum atl_code dir_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
@@ -281,8 +264,8 @@ enum atl_code dir_delete_snapshot(const struct storage_snapshot *snapshot, struc
     enum atl_code code = dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
-    code = remove_draft(folder, &names, err);
-    return code == ATL_OK ? remove_entry(folder, names.whole, err) : code;
+    ATL_TRY(remove_draft(folder, &names, err));
+    return remove_entry(folder, names.whole, err);
 }
 
 enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const struct storage_slot *slot,
@@ -291,17 +274,13 @@ enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const 
     const struct copy_names names = names_of(snapshot->volume, snapshot->name);
     ATL_CLOSE_AT_EXIT int folder = -1;
     ATL_CLOSE_AT_EXIT int volume = -1; /* a copy without its volume would never be removed */
-    enum atl_code code = storage_driver_dir.open(snapshot->storage, snapshot->volume, &volume, err);
-    if (code == ATL_OK)
-        code = dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err);
-    if (code == ATL_OK)
-        code = sync_entry(slot->fd, snapshot->volume, err);
-    if (code == ATL_OK)
-        code = remove_entry(folder, names.whole, err);
-    if (code == ATL_OK &&
-        (files_renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0))
+    ATL_TRY(storage_driver_dir.open(snapshot->storage, snapshot->volume, &volume, err));
+    ATL_TRY(dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err));
+    ATL_TRY(sync_entry(slot->fd, snapshot->volume, err));
+    ATL_TRY(remove_entry(folder, names.whole, err));
+    if (files_renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0)
         return dir_fail(err, "cannot rename the snapshot to", names.whole);
-    return code;
+    return ATL_OK;
 }
 
 static bool find_copy(int folder, const struct storage_volume *volume, char ret_name[NAME_MAX + 1])
@@ -329,8 +308,7 @@ enum atl_code dir_remove_snapshot_copies(int folder, const struct storage_volume
                                          struct atl_error *err)
 {
     char name[NAME_MAX + 1];
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK && volume->vmid != 0 && find_copy(folder, volume, name))
-        code = remove_entry(folder, name, err);
-    return code;
+    while (volume->vmid != 0 && find_copy(folder, volume, name))
+        ATL_TRY(remove_entry(folder, name, err));
+    return ATL_OK;
 }

@@ -28,9 +28,8 @@ static enum atl_code esxi_list(const struct storage_definition *storage, enum st
     Atoll__Storage__V1__ReaderResult *result = NULL;
     if ((content != STORAGE_CONTENTS && content != STORAGE_IMPORT) || vmid != 0)
         return ATL_OK;
-    const enum atl_code code =
-        storage_esxi_run(storage, storage_esxi_job(storage, "list", &arena), &arena, &result, err);
-    for (size_t i = 0; code == ATL_OK && i < result->n_files; i++) {
+    ATL_TRY(storage_esxi_run(storage, storage_esxi_job(storage, "list", &arena), &arena, &result, err));
+    for (size_t i = 0; i < result->n_files; i++) {
         const Atoll__Storage__V1__EsxiFile *file = result->files[i];
         struct storage_volume volume = {.content = STORAGE_IMPORT, .format = STORAGE_VMX};
         struct storage_info info = {.size_bytes = file->size_bytes};
@@ -42,7 +41,7 @@ static enum atl_code esxi_list(const struct storage_definition *storage, enum st
         if (!fn(&volume, &info, user))
             break;
     }
-    return code;
+    return ATL_OK;
 }
 
 static void esxi_sweep(const struct storage_definition *storage)

@@ -14,8 +14,8 @@ static enum atl_code luns_list(const struct storage_definition *storage, enum st
     struct storage_worker_call call = {.verb = "list", .arena = &arena};
     if (vmid != 0 || (content != STORAGE_CONTENTS && content != STORAGE_IMAGES))
         return ATL_OK;
-    const enum atl_code code = storage_worker_call(storage, &call, err);
-    for (size_t i = 0; code == ATL_OK && i < call.reply->n_volumes; i++) {
+    ATL_TRY(storage_worker_call(storage, &call, err));
+    for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const Atoll__Storage__V1__WorkerVolume *found = call.reply->volumes[i];
         struct storage_volume volume;
         if (found->name != NULL && storage_volume_of_lun(found->name, &volume) &&
@@ -23,7 +23,7 @@ static enum atl_code luns_list(const struct storage_definition *storage, enum st
             !fn(&volume, &(const struct storage_info){.size_bytes = found->size_bytes}, user))
             break;
     }
-    return code;
+    return ATL_OK;
 }
 
 /* With `content none`, the LUNs are for a volume group. A guest would overwrite it. */

@@ -8,10 +8,9 @@
 
 enum atl_code storage_mounted_enter(const struct storage_definition *storage, struct atl_error *err)
 {
-    const enum atl_code code = storage_health_read(storage, STORAGE_FRESH, NULL, err);
-    if (code == ATL_OK)
-        files_use_root(true);
-    return code;
+    ATL_TRY(storage_health_read(storage, STORAGE_FRESH, NULL, err));
+    files_use_root(true);
+    return ATL_OK;
 }
 
 void storage_mounted_leave(void)

@@ -58,8 +58,8 @@ enum atl_code pbs_connect(const struct storage_definition *storage, const char *
     struct atl_pbs_repository repository = repository_of(storage);
     if (ns != NULL)
         repository.ns = ns;
-    enum atl_code code = pbs_activate(storage, err);
-    return code == ATL_OK ? explain(storage, atl_pbs_client_new(&repository, ret_client, err), err) : code;
+    ATL_TRY(pbs_activate(storage, err));
+    return explain(storage, atl_pbs_client_new(&repository, ret_client, err), err);
 }
 
 /* --- usage --- */
@@ -146,9 +146,7 @@ static enum atl_code pbs_read_usage(const struct storage_definition *storage, st
                                     struct atl_error *err)
 {
     struct atl_pbs_repository repository = repository_of(storage);
-    enum atl_code code = pbs_activate(storage, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(pbs_activate(storage, err));
     struct known_usage result = {.settings = hash_of(&repository)};
     if (!recall_usage(&result))
         ask_usage(&repository, &result);
@@ -210,16 +208,15 @@ static enum atl_code pbs_list(const struct storage_definition *storage, enum sto
         !storage_supports_content(storage, STORAGE_BACKUP))
         return ATL_OK;
     const char *id = vmid != 0 ? atl_arena_format(&arena, "%" PRIu32, vmid) : NULL;
-    enum atl_code code = pbs_connect(storage, NULL, &client, err);
-    if (code == ATL_OK)
-        code = explain(storage, atl_pbs_list_snapshots(client, NULL, id, &arena, &found, &count, err), err);
-    for (size_t i = 0; code == ATL_OK && i < count; i++) {
+    ATL_TRY(pbs_connect(storage, NULL, &client, err));
+    ATL_TRY(explain(storage, atl_pbs_list_snapshots(client, NULL, id, &arena, &found, &count, err), err));
+    for (size_t i = 0; i < count; i++) {
         struct storage_volume volume;
         struct storage_info info = info_of(&found[i]);
         if (found[i].finished && volume_of(storage, &found[i].snapshot, &volume) && !fn(&volume, &info, user))
             break;
     }
-    return code;
+    return ATL_OK;
 }
 
 struct search {
@@ -242,20 +239,19 @@ static enum atl_code find_volume(const struct storage_definition *storage,
                                  struct atl_error *err)
 {
     struct search search = {.name = volume->name, .info = ret_info};
-    enum atl_code code = ATL_OK;
     if (storage_volume_is_store_backup(volume))
-        code = pbs_list(storage, STORAGE_BACKUP, volume->vmid, match_volume, &search, err);
-    if (code == ATL_OK && !search.found)
+        ATL_TRY(pbs_list(storage, STORAGE_BACKUP, volume->vmid, match_volume, &search, err));
+    if (!search.found)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", storage->id, volume->name);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code connect_for(const struct storage_definition *storage,
                                  const struct storage_volume *volume, struct atl_pbs_snapshot *ret_snapshot,
                                  struct atl_pbs_client **ret_client, struct atl_error *err)
 {
-    enum atl_code code = snapshot_of(volume, ret_snapshot, err);
-    return code == ATL_OK ? pbs_connect(storage, NULL, ret_client, err) : code;
+    ATL_TRY(snapshot_of(volume, ret_snapshot, err));
+    return pbs_connect(storage, NULL, ret_client, err);
 }
 
 static enum atl_code pbs_inspect(const struct storage_definition *storage,
@@ -265,14 +261,13 @@ static enum atl_code pbs_inspect(const struct storage_definition *storage,
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     ATL_BUF_AT_EXIT struct atl_buf notes = {0};
     struct atl_pbs_snapshot snapshot;
-    enum atl_code code = find_volume(storage, volume, ret_info, err);
-    if (code == ATL_OK)
-        code = connect_for(storage, volume, &snapshot, &client, err);
+    ATL_TRY(find_volume(storage, volume, ret_info, err));
+    ATL_TRY(connect_for(storage, volume, &snapshot, &client, err));
     /* The list has only the first line of the notes. */
-    if (code == ATL_OK && atl_pbs_get_notes(client, &snapshot, &notes, NULL) == ATL_OK && notes.length > 0 &&
+    if (atl_pbs_get_notes(client, &snapshot, &notes, NULL) == ATL_OK && notes.length > 0 &&
         notes.length < sizeof ret_info->notes)
         (void)snprintf(ret_info->notes, sizeof ret_info->notes, "%.*s", (int)notes.length, notes.data);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code pbs_open(const struct storage_definition *storage, const struct storage_volume *volume,
@@ -298,11 +293,9 @@ static enum atl_code pbs_remove(const struct storage_definition *storage, const 
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     struct atl_pbs_snapshot snapshot;
     struct storage_info info = {0};
-    enum atl_code code = connect_for(storage, volume, &snapshot, &client, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(connect_for(storage, volume, &snapshot, &client, err));
     const enum atl_code answer = atl_pbs_delete_snapshot(client, &snapshot, err);
-    code = explain(storage, answer, err);
+    enum atl_code code = explain(storage, answer, err);
     if (answer == ATL_E_INVALID) /* a server's answer for a snapshot in use */
         code = atl_fail(err, ATL_E_CONFLICT, NULL, "%s", err != NULL ? err->text : "");
     *ret_existed = code == ATL_OK;
@@ -319,12 +312,12 @@ static enum atl_code pbs_mark(const struct storage_definition *storage, const st
     if (notes != NULL && strlen(notes) >= sizeof info.notes)
         return atl_fail(err, ATL_E_INVALID, "notes", "notes are longer than %zu bytes",
                         sizeof info.notes - 1);
-    enum atl_code code = connect_for(storage, volume, &snapshot, &client, err);
-    if (code == ATL_OK && notes != NULL)
-        code = explain(storage, atl_pbs_set_notes(client, &snapshot, notes, err), err);
-    if (code == ATL_OK && protected != NULL)
-        code = explain(storage, atl_pbs_set_protected(client, &snapshot, *protected, err), err);
-    return code;
+    ATL_TRY(connect_for(storage, volume, &snapshot, &client, err));
+    if (notes != NULL)
+        ATL_TRY(explain(storage, atl_pbs_set_notes(client, &snapshot, notes, err), err));
+    if (protected != NULL)
+        ATL_TRY(explain(storage, atl_pbs_set_protected(client, &snapshot, *protected, err), err));
+    return ATL_OK;
 }
 
 static enum atl_code pbs_plan_backup(const struct storage_definition *storage,
@@ -334,16 +327,15 @@ static enum atl_code pbs_plan_backup(const struct storage_definition *storage,
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     ATL_FREE_AT_EXIT char *id = atl_format("%" PRIu32, plan->vmid);
     struct atl_pbs_snapshot snapshot;
-    enum atl_code code =
-        atl_pbs_snapshot_init(&snapshot, strcmp(plan->kind, "qemu") == 0 ? "vm" : "ct", id, plan->time, err);
-    if (code == ATL_OK && !volume_of(storage, &snapshot, ret_volume))
-        code = atl_fail(err, ATL_E_INVALID, "vmid", "%s is not the id of a guest", id);
-    if (code == ATL_OK)
-        code = pbs_connect(storage, NULL, &client, err);
-    if (code != ATL_OK || repository_of(storage).ns == NULL)
-        return code;
+    ATL_TRY(
+        atl_pbs_snapshot_init(&snapshot, strcmp(plan->kind, "qemu") == 0 ? "vm" : "ct", id, plan->time, err));
+    if (!volume_of(storage, &snapshot, ret_volume))
+        return atl_fail(err, ATL_E_INVALID, "vmid", "%s is not the id of a guest", id);
+    ATL_TRY(pbs_connect(storage, NULL, &client, err));
+    if (repository_of(storage).ns == NULL)
+        return ATL_OK;
     /* The account may lack the right to list namespaces. If this one is missing, the backup reports it. */
-    code = atl_pbs_ensure_namespace(client, err);
+    enum atl_code code = atl_pbs_ensure_namespace(client, err);
     return code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE ? explain(storage, code, err) : ATL_OK;
 }
 

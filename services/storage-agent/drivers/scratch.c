@@ -63,8 +63,8 @@ static enum atl_code remove_volume(const struct storage_definition *storage,
 {
     const struct storage_driver *driver = NULL;
     bool existed = false;
-    const enum atl_code code = storage_driver_require(storage, &driver, err);
-    return code == ATL_OK ? driver->remove(storage, volume, &existed, err) : code;
+    ATL_TRY(storage_driver_require(storage, &driver, err));
+    return driver->remove(storage, volume, &existed, err);
 }
 
 enum atl_code storage_scratch_create(const struct storage_definition *storage,

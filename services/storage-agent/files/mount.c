@@ -48,8 +48,7 @@ enum atl_code files_mount_image(int image, int *ret_folder, struct atl_error *er
     if (!files_need_helper())
         return mount_here(image, ret_folder, err);
     struct files_call call = files_call_of(FILES_MOUNT_IMAGE, &image, 1);
-    const enum atl_code code = files_ask_for_code(&call, err);
-    if (code == ATL_OK)
-        *ret_folder = call.fd;
-    return code;
+    ATL_TRY(files_ask_for_code(&call, err));
+    *ret_folder = call.fd;
+    return ATL_OK;
 }

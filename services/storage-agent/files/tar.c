@@ -26,11 +26,11 @@ static enum atl_code pack_file(const struct pack_op *op, const struct atl_walk_i
     ATL_CLOSE_AT_EXIT int fd = atl_walk_open(item);
     if (fd < 0)
         return atl_walk_fail(item->path, err);
-    const enum atl_code code = atl_file_writer_add(
-        op->writer, entry, &(struct atl_file_content){.fd = fd, .size = entry->size}, err);
-    if (code != ATL_OK || (fstat(fd, &after) == 0 && after.st_ctim.tv_sec == item->info.st_ctim.tv_sec &&
-                           after.st_ctim.tv_nsec == item->info.st_ctim.tv_nsec))
-        return code;
+    ATL_TRY(atl_file_writer_add(op->writer, entry, &(struct atl_file_content){.fd = fd, .size = entry->size},
+                                err));
+    if (fstat(fd, &after) == 0 && after.st_ctim.tv_sec == item->info.st_ctim.tv_sec &&
+        after.st_ctim.tv_nsec == item->info.st_ctim.tv_nsec)
+        return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL, "'/%.200s' changed while it was read", item->path);
 }
 
@@ -42,14 +42,12 @@ static enum atl_code pack_item(const struct atl_walk_item *item, void *user, str
     if (atl_pxar_path_depth(item->path) >= ATL_PXAR_DEPTH_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "the folders in '/%.200s' are nested too deeply", item->path);
     struct atl_pxar_entry entry = atl_walker_describe(op->walker, item);
-    enum atl_code code = atl_walker_complete(op->walker, item, &entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_walker_complete(op->walker, item, &entry, err));
     if (entry.kind == ATL_PXAR_FILE)
         return pack_file(op, item, &entry, err);
-    code = atl_file_writer_add(op->writer, &entry, &(struct atl_file_content){.fd = -1}, err);
-    if (code != ATL_OK || entry.kind != ATL_PXAR_FOLDER || item->info.st_dev != op->device)
-        return code;
+    ATL_TRY(atl_file_writer_add(op->writer, &entry, &(struct atl_file_content){.fd = -1}, err));
+    if (entry.kind != ATL_PXAR_FOLDER || item->info.st_dev != op->device)
+        return ATL_OK;
     return atl_walk_items(item, pack_item, op, err);
 }
 
@@ -64,8 +62,8 @@ static enum atl_code pack_folder(struct atl_error *err)
     ATL_WALKER_AT_EXIT struct atl_walker *walker = atl_walker_new(false);
     ATL_FILE_WRITER_AT_EXIT struct atl_file_writer writer;
     atl_file_writer_init(&writer, ARCHIVE_FD, false);
-    const enum atl_code code = pack_item(&root, &(struct pack_op){walker, &writer, root.info.st_dev}, err);
-    return code == ATL_OK ? atl_file_writer_finish(&writer, err) : code;
+    ATL_TRY(pack_item(&root, &(struct pack_op){walker, &writer, root.info.st_dev}, err));
+    return atl_file_writer_finish(&writer, err);
 }
 
 static const char *read_names(const char *path, struct atl_buf *text)

@@ -74,9 +74,7 @@ enum atl_code storage_feed_start(struct storage_feed *feed, int *source, const c
         feed->fd = fcntl(*source, F_DUPFD_CLOEXEC, 0);
         return disk->checksum.algorithm != NULL ? start_thread(feed, verify_disk, err) : ATL_OK;
     }
-    const enum atl_code code = take_turn(feed, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(take_turn(feed, err));
     if (pipe2(feed->control, O_CLOEXEC) != 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a socket: %s", strerror(errno));
     *source = ends[0];

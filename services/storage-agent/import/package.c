@@ -128,11 +128,12 @@ static enum atl_code open_beside(const struct package *package, struct storage_f
 static enum atl_code open_file(const struct package *package, struct storage_foreign *file, int *ret_fd,
                                struct atl_error *err)
 {
-    const enum atl_code code = package->origin->package.format == STORAGE_OVA
-                                   ? open_in_archive(package, file, ret_fd, err)
-                                   : open_beside(package, file, ret_fd, err);
-    if (code != ATL_OK || package->manifest == NULL)
-        return code;
+    if (package->origin->package.format == STORAGE_OVA)
+        ATL_TRY(open_in_archive(package, file, ret_fd, err));
+    else
+        ATL_TRY(open_beside(package, file, ret_fd, err));
+    if (package->manifest == NULL)
+        return ATL_OK;
     return storage_manifest_find(package->manifest, package->manifest_size, file->member, file->arena,
                                  &file->checksum, err);
 }
@@ -174,9 +175,8 @@ static enum atl_code verify_ovf(const struct package *package, struct atl_error 
 {
     struct storage_foreign file = {.arena = package->origin->arena, .member = ovf_name(package)};
     ATL_CLOSE_AT_EXIT int fd = -1;
-    const enum atl_code code = open_file(package, &file, &fd, err);
-    return code == ATL_OK && file.checksum.algorithm != NULL ? storage_package_verify(&file, fd, NULL, err)
-                                                             : code;
+    ATL_TRY(open_file(package, &file, &fd, err));
+    return file.checksum.algorithm != NULL ? storage_package_verify(&file, fd, NULL, err) : ATL_OK;
 }
 
 static enum atl_code open_package(struct package *package, struct atl_error *err)
@@ -184,20 +184,15 @@ static enum atl_code open_package(struct package *package, struct atl_error *err
     const struct storage_foreign *origin = package->origin;
     Atoll__Storage__V1__ReaderJob job = pb_storage_reader_job();
     pb_storage_reader_job_set_verb(&job, storage_format_to_text(origin->package.format));
-    enum atl_code code = storage_driver_require(origin->storage, &package->driver, err);
-    if (code == ATL_OK)
-        code = package->driver->activate(origin->storage, err);
-    if (code == ATL_OK)
-        code = package->driver->open(origin->storage, &origin->package, &package->fd, err);
-    if (code == ATL_OK)
-        code = storage_reader_run(&(struct storage_reader_run){&job, &package->fd, 1}, origin->arena,
-                                  &package->contents, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_driver_require(origin->storage, &package->driver, err));
+    ATL_TRY(package->driver->activate(origin->storage, err));
+    ATL_TRY(package->driver->open(origin->storage, &origin->package, &package->fd, err));
+    ATL_TRY(storage_reader_run(&(struct storage_reader_run){&job, &package->fd, 1}, origin->arena,
+                               &package->contents, err));
     if (package->contents->metadata == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import did not describe the machine");
-    code = read_manifest(package, err);
-    return code == ATL_OK ? verify_ovf(package, err) : code;
+    ATL_TRY(read_manifest(package, err));
+    return verify_ovf(package, err);
 }
 
 /* --- disks --- */
@@ -273,9 +268,7 @@ static enum atl_code describe_disk(const struct package *package,
     ATL_CLOSE_AT_EXIT int fd = -1;
     if (entry->value->volid == NULL)
         return ATL_OK;
-    const enum atl_code code = open_disk(package, entry->value, &disk, &fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_disk(package, entry->value, &disk, &fd, err));
     if (disk.format == STORAGE_GZIP)
         pb_storage_import_metadata_add_warnings(
             package->contents->metadata, arena, NULL,

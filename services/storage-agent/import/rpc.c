@@ -105,9 +105,7 @@ static void measure_disks(struct storage_job *job)
 static enum atl_code add_disk(struct storage_job *job, const char *volid)
 {
     struct storage_foreign disk = {.arena = &job->arena, .volid = volid};
-    const enum atl_code code = storage_foreign_find_disk(&disk, &job->config, job->agent->node, &job->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_foreign_find_disk(&disk, &job->config, job->agent->node, &job->err));
     if (disk.file == NULL || (job->storage != NULL && job->storage != disk.storage))
         return atl_fail(&job->err, ATL_E_INVALID, "volid", "the disks are not on one esxi storage");
     job->storage = disk.storage;

@@ -34,9 +34,9 @@ static enum atl_code find_storage(struct storage_foreign *foreign, const struct 
     if (colon == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a volume id", foreign->volid);
     *ret_name = colon + 1;
-    const enum atl_code code =
-        storage_config_require(config, storage_id_of(foreign->volid, foreign->arena), &foreign->storage, err);
-    return code == ATL_OK ? storage_check_usable(foreign->storage, node, STORAGE_IMPORT, NULL, err) : code;
+    ATL_TRY(storage_config_require(config, storage_id_of(foreign->volid, foreign->arena), &foreign->storage,
+                                   err));
+    return storage_check_usable(foreign->storage, node, STORAGE_IMPORT, NULL, err);
 }
 
 static enum atl_code find_package(struct storage_foreign *foreign, const char *name, struct atl_error *err)
@@ -55,9 +55,7 @@ enum atl_code storage_foreign_find_machine(struct storage_foreign *machine,
                                            struct atl_error *err)
 {
     const char *name = "";
-    const enum atl_code code = find_storage(machine, config, node, &name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_storage(machine, config, node, &name, err));
     if (is_esxi(machine->storage))
         return storage_esxi_file_parse(name, ".vmx", machine->arena, &machine->file, err);
     return find_package(machine, name, err);
@@ -68,9 +66,7 @@ enum atl_code storage_foreign_find_disk(struct storage_foreign *disk, const stru
 {
     const char *name = "";
     const char *package = NULL;
-    const enum atl_code code = find_storage(disk, config, node, &name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_storage(disk, config, node, &name, err));
     if (is_esxi(disk->storage))
         return storage_esxi_file_parse(name, ".vmdk", disk->arena, &disk->file, err);
     if (!storage_name_split_member(name, disk->arena, &package, &disk->member))
@@ -91,9 +87,7 @@ enum atl_code storage_foreign_open(struct storage_foreign *disk, int *ret_fd, st
     Atoll__Storage__V1__ReaderResult *result = NULL;
     if (disk->file == NULL)
         return storage_package_open_disk(disk, ret_fd, err);
-    const enum atl_code code = ask_server(disk, "disks", &result, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(ask_server(disk, "disks", &result, err));
     if (result->n_files != 1)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import did not describe the disk");
     disk->format = STORAGE_RAW;
@@ -110,9 +104,7 @@ enum atl_code storage_foreign_describe(const struct storage_foreign *machine,
     Atoll__Storage__V1__ReaderResult *result = NULL;
     if (machine->file == NULL)
         return storage_package_describe(machine, ret_metadata, err);
-    const enum atl_code code = ask_server(machine, "machine", &result, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(ask_server(machine, "machine", &result, err));
     if (result->metadata == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import did not describe the machine");
     for (size_t i = 0; i < result->metadata->disks->n_entry; i++) {

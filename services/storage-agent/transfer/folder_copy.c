@@ -59,23 +59,21 @@ static enum atl_code fill_file(const struct tree_op *op, const struct atl_walk_i
     ATL_CLOSE_AT_EXIT int to = from < 0 ? -1 : fcntl(atl_extractor_file(op->extractor), F_DUPFD_CLOEXEC, 0);
     if (to < 0)
         return storage_folder_copy_fail(err, item->name);
-    enum atl_code code = storage_folder_copy_data(op->folder_copy, from, to, err);
-    if (code == ATL_OK)
-        code = atl_extractor_end(op->extractor, entry, err);
-    if (code == ATL_OK && op->folder_copy->syncs && fsync(to) < 0)
+    ATL_TRY(storage_folder_copy_data(op->folder_copy, from, to, err));
+    ATL_TRY(atl_extractor_end(op->extractor, entry, err));
+    if (op->folder_copy->syncs && fsync(to) < 0)
         return storage_folder_copy_fail(err, item->name);
-    return code;
+    return ATL_OK;
 }
 
 /* A mount point gets neither the attributes nor the content of the mounted folder. */
 static enum atl_code write_entry(const struct tree_op *op, const struct atl_walk_item *item,
                                  struct atl_pxar_entry *entry, struct atl_error *err)
 {
-    enum atl_code code = atl_walker_complete(op->walker, item, entry, err);
-    if (code == ATL_OK)
-        code = atl_extractor_begin(op->extractor, entry, err);
-    if (code != ATL_OK || (entry->kind == ATL_PXAR_FOLDER && item->info.st_dev != op->device))
-        return code;
+    ATL_TRY(atl_walker_complete(op->walker, item, entry, err));
+    ATL_TRY(atl_extractor_begin(op->extractor, entry, err));
+    if (entry->kind == ATL_PXAR_FOLDER && item->info.st_dev != op->device)
+        return ATL_OK;
     return entry->kind == ATL_PXAR_FILE ? fill_file(op, item, entry, err)
                                         : atl_extractor_end(op->extractor, entry, err);
 }
@@ -108,32 +106,30 @@ static enum atl_code copy_item(const struct atl_walk_item *item, void *user, str
     const bool is_same_kind = entry.kind != ATL_PXAR_HARDLINK &&
                               fstatat(level->to, item->name, &old, AT_SYMLINK_NOFOLLOW) == 0 &&
                               (old.st_mode & S_IFMT) == (item->info.st_mode & S_IFMT);
-    enum atl_code code = check_cancel(op, err);
-    if (code != ATL_OK || (is_same_kind && !is_folder && !level->replaced && !has_changed(op, &item->info)))
-        return code;
+    ATL_TRY(check_cancel(op, err));
+    if (is_same_kind && !is_folder && !level->replaced && !has_changed(op, &item->info))
+        return ATL_OK;
     if (!is_same_kind || !(is_folder || (entry.kind == ATL_PXAR_FILE && old.st_nlink == 1)))
-        code = remove_entry(level->to, item->name, err);
-    if (code == ATL_OK)
-        code = write_entry(op, item, &entry, err);
-    return code == ATL_OK && is_folder && item->info.st_dev == op->device ? copy_subfolder(level, item, err)
-                                                                          : code;
+        ATL_TRY(remove_entry(level->to, item->name, err));
+    ATL_TRY(write_entry(op, item, &entry, err));
+    return is_folder && item->info.st_dev == op->device ? copy_subfolder(level, item, err) : ATL_OK;
 }
 
 static enum atl_code remove_if_gone(const char *name, void *user, struct atl_error *err)
 {
     const struct level *level = user;
     struct stat st;
-    const enum atl_code code = check_cancel(level->op, err);
-    if (code != ATL_OK || fstatat(level->from, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-        return code;
+    ATL_TRY(check_cancel(level->op, err));
+    if (fstatat(level->from, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+        return ATL_OK;
     return errno == ENOENT ? remove_entry(level->to, name, err) : storage_folder_copy_fail(err, name);
 }
 
 static enum atl_code copy_folder(struct level *level, const struct atl_walk_item *folder,
                                  struct atl_error *err)
 {
-    const enum atl_code code = atl_walk_names(level->to, folder->path, remove_if_gone, level, err);
-    return code == ATL_OK ? atl_walk_items(folder, copy_item, level, err) : code;
+    ATL_TRY(atl_walk_names(level->to, folder->path, remove_if_gone, level, err));
+    return atl_walk_items(folder, copy_item, level, err);
 }
 
 static enum atl_code copy_tree(struct storage_folder_copy *folder_copy, const struct atl_walk_item *root,

@@ -77,8 +77,7 @@ static bool write_block(const struct data_op *op, off_t at, size_t size)
 
 static enum atl_code copy_range(const struct data_op *op, off_t at, off_t end, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK && at < end) {
+    while (at < end) {
         ssize_t got =
             pread(op->from, op->blocks, end - at < BLOCK_BYTES ? (size_t)(end - at) : BLOCK_BYTES, at);
         if (got <= 0) /* 0: the source has shrunk */
@@ -88,9 +87,9 @@ static enum atl_code copy_range(const struct data_op *op, off_t at, off_t end, s
         if (got == BLOCK_BYTES) /* a hint that shortens the final sync */
             (void)sync_file_range(op->to, at, got, SYNC_FILE_RANGE_WRITE);
         at += got;
-        code = advance(op->folder_copy, (uint64_t)got, err);
+        ATL_TRY(advance(op->folder_copy, (uint64_t)got, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code copy_hole(const struct data_op *op, off_t at, off_t end, struct atl_error *err)
@@ -129,15 +128,13 @@ static enum atl_code size_target(const struct storage_folder_copy *folder_copy, 
 
 static enum atl_code copy_extents(const struct data_op *op, off_t size, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (off_t at = 0, data = 0, hole = 0; code == ATL_OK && at < size; at = hole) {
+    for (off_t at = 0, data = 0, hole = 0; at < size; at = hole) {
         if (!storage_next_extent(op->from, at, size, &data, &hole))
             return storage_folder_copy_fail(err, NULL);
-        code = copy_hole(op, at, data, err);
-        if (code == ATL_OK)
-            code = copy_range(op, data, hole, err);
+        ATL_TRY(copy_hole(op, at, data, err));
+        ATL_TRY(copy_range(op, data, hole, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The target has no old data to compare, so one block suffices. */
@@ -159,10 +156,10 @@ enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, 
 {
     struct data_op op = {.folder_copy = folder_copy, .from = from, .to = to};
     const off_t size = lseek(from, 0, SEEK_END);
-    enum atl_code code = size >= 0 ? size_target(folder_copy, to, size, &op.old_size, err)
-                                   : storage_folder_copy_fail(err, NULL);
-    if (code != ATL_OK)
-        return code;
+    if (size >= 0)
+        ATL_TRY(size_target(folder_copy, to, size, &op.old_size, err));
+    else
+        ATL_TRY(storage_folder_copy_fail(err, NULL));
     if (size == 0 || ioctl(to, FICLONE, from) == 0)
         return advance(folder_copy, 0, err);
     if (folder_copy->bypasses_cache && op.old_size == 0)

@@ -66,11 +66,11 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
         storage_format_is_compressed(named))
         *ending = '\0';
     uint64_t size_bytes = 0;
-    code = storage_source_probe(copy->source, copy->probed_name, &copy->source_format, &size_bytes, err);
-    if (code == ATL_OK && storage_format_is_compressed(copy->source_format))
+    ATL_TRY(storage_source_probe(copy->source, copy->probed_name, &copy->source_format, &size_bytes, err));
+    if (storage_format_is_compressed(copy->source_format))
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is compressed twice; unpack it first");
-    if (code != ATL_OK || copy->driver->fit == NULL)
-        return code;
+    if (copy->driver->fit == NULL)
+        return ATL_OK;
     return copy->driver->fit(copy->storage, &copy->slot, size_bytes, err);
 }
 
@@ -146,10 +146,9 @@ static enum atl_code measure_volume(struct storage_copy *copy, struct atl_error 
         return ATL_OK;
     if (fstat(copy->slot.fd, &st) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the new volume: %s", strerror(errno));
-    enum atl_code code = storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err);
-    if (code == ATL_OK)
-        copy->size_bytes = image.size_bytes != 0 ? image.size_bytes : (uint64_t)st.st_size;
-    return code;
+    ATL_TRY(storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err));
+    copy->size_bytes = image.size_bytes != 0 ? image.size_bytes : (uint64_t)st.st_size;
+    return ATL_OK;
 }
 
 static void import_image(struct storage_copy *copy)

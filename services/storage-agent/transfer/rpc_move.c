@@ -34,10 +34,8 @@ static enum atl_code send_folder(struct storage_wire *wire, struct atl_error *er
     struct atl_error why = {0};
     uint64_t length = 0;
     int fd = -1;
-    enum atl_code code = storage_archive_pack(wire->copy->source, &wire->copy->cancel, &archive, &fd, err);
-    if (code != ATL_OK)
-        return code;
-    code = storage_wire_send_pipe(wire, fd, &length, err);
+    ATL_TRY(storage_archive_pack(wire->copy->source, &wire->copy->cancel, &archive, &fd, err));
+    enum atl_code code = storage_wire_send_pipe(wire, fd, &length, err);
     enum atl_code ended = storage_archive_end(&archive, &why);
     if (code == ATL_OK && ended != ATL_OK) {
         *err = why;
@@ -93,15 +91,15 @@ static enum atl_code check_volume(struct storage_copy *copy, uint64_t length, st
     if (copy->slot.device_bytes == 0 && ftruncate(copy->slot.fd, (off_t)length) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot set the size of the volume: %s", strerror(errno));
     struct storage_image image = {0};
-    enum atl_code code = storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err);
-    if (code == ATL_OK && image.has_external_files)
-        code = atl_fail(err, ATL_E_INVALID, NULL, "the received image depends on another file");
+    ATL_TRY(storage_read_image(copy->slot.fd, copy->slot.volume.format, &image, err));
+    if (image.has_external_files)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the received image depends on another file");
     uint64_t size = image.size_bytes != 0 ? image.size_bytes : length;
-    if (code == ATL_OK && size != announced && copy->op == NULL)
-        code = atl_fail(err, ATL_E_INVALID, NULL,
+    if (size != announced && copy->op == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL,
                         "the received volume has %" PRIu64 " bytes, %" PRIu64 " were announced", size,
                         announced);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code receive_file(struct storage_wire *wire, struct atl_error *err)
@@ -110,9 +108,8 @@ static enum atl_code receive_file(struct storage_wire *wire, struct atl_error *e
     uint64_t length = 0;
     wire->sink = copy->slot.fd;
     bool has_size = copy->slot.volume.format == STORAGE_RAW && copy->op == NULL;
-    enum atl_code code =
-        storage_wire_receive(wire, has_size ? copy->size_bytes : STORAGE_WIRE_LENGTH_MAX, &length, err);
-    return code == ATL_OK ? check_volume(copy, length, err) : code;
+    ATL_TRY(storage_wire_receive(wire, has_size ? copy->size_bytes : STORAGE_WIRE_LENGTH_MAX, &length, err));
+    return check_volume(copy, length, err);
 }
 
 static enum atl_code receive_folder(struct storage_wire *wire, int folder, struct atl_error *err)
@@ -120,10 +117,8 @@ static enum atl_code receive_folder(struct storage_wire *wire, int folder, struc
     struct storage_archive *archive = NULL;
     struct atl_error why = {0};
     uint64_t length = 0;
-    enum atl_code code = storage_archive_unpack(folder, &wire->copy->cancel, &archive, &wire->sink, err);
-    if (code != ATL_OK)
-        return code;
-    code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
+    ATL_TRY(storage_archive_unpack(folder, &wire->copy->cancel, &archive, &wire->sink, err));
+    enum atl_code code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
     enum atl_code ended = storage_archive_end(&archive, &why);
     if (ended != ATL_OK && (code == ATL_OK || code == ATL_E_IO)) {
         *err = why; /* prefer tar's message if tar stopped reading */
@@ -137,17 +132,15 @@ static enum atl_code receive_as_image(struct storage_wire *wire, struct atl_erro
 {
     struct storage_copy *copy = wire->copy;
     ATL_CLOSE_AT_EXIT int folder = -1;
-    enum atl_code code = copy->driver->fill(
+    ATL_TRY(copy->driver->fill(
         copy->storage, &copy->slot, copy->size_bytes,
         &(const struct storage_fs_options){.filesystem = "ext4"},
-        &(const struct storage_folder_copy){.cancel = &copy->cancel, .progress = &copy->progress}, err);
-    if (code == ATL_OK)
-        code = files_mount_image(copy->slot.fd, &folder, err);
-    if (code == ATL_OK)
-        code = receive_folder(wire, folder, err);
-    if (code == ATL_OK && syncfs(folder) != 0)
+        &(const struct storage_folder_copy){.cancel = &copy->cancel, .progress = &copy->progress}, err));
+    ATL_TRY(files_mount_image(copy->slot.fd, &folder, err));
+    ATL_TRY(receive_folder(wire, folder, err));
+    if (syncfs(folder) != 0)
         return storage_folder_copy_fail(err, copy->slot.volume.name);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code accept_sender(struct storage_wire *wire, struct atl_error *err)
@@ -156,9 +149,9 @@ static enum atl_code accept_sender(struct storage_wire *wire, struct atl_error *
                                          .stop = wire->copy->stop};
     for (;;) {
         char channel[ATL_STREAM_CHANNEL_MAX + 1];
-        enum atl_code code = atl_stream_accept_until(wire->copy->server, &wait, &wire->stream, channel, err);
-        if (code != ATL_OK || strcmp(channel, CHANNEL) == 0)
-            return code;
+        ATL_TRY(atl_stream_accept_until(wire->copy->server, &wait, &wire->stream, channel, err));
+        if (strcmp(channel, CHANNEL) == 0)
+            return ATL_OK;
         atl_stream_close(&wire->stream);
     }
 }
@@ -166,9 +159,9 @@ static enum atl_code accept_sender(struct storage_wire *wire, struct atl_error *
 static enum atl_code commit_volume(struct storage_copy *copy)
 {
     const struct storage_volume *volume = &copy->slot.volume;
-    enum atl_code code = copy->driver->commit(copy->storage, &copy->slot, &copy->err);
-    if (code != ATL_OK || !copy->makes_base)
-        return code;
+    ATL_TRY(copy->driver->commit(copy->storage, &copy->slot, &copy->err));
+    if (!copy->makes_base)
+        return ATL_OK;
     return copy->driver->make_base(copy->storage, volume, volume, &copy->err);
 }
 
@@ -329,9 +322,7 @@ static enum atl_code plan_snapshot(struct storage_copy *copy,
     struct snapshot_op *op = atl_arena_new(&copy->arena, struct snapshot_op);
     op->name = atl_arena_strdup(&copy->arena, params->snapshot->name);
     copy->op = op;
-    enum atl_code code = storage_volume_parse(params->snapshot->volid, "snapshot", &op->volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_volume_parse(params->snapshot->volid, "snapshot", &op->volume, err));
     if (strcmp(op->volume.storage, params->storage) != 0 || op->volume.vmid != params->vmid ||
         strcmp(storage_format_to_text(op->volume.format), params->format) != 0 ||
         op->volume.format == STORAGE_QCOW2 || copy->driver->adopt_snapshot == NULL)

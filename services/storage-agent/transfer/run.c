@@ -169,14 +169,13 @@ static enum atl_code run_in_helper(struct run_op *op, struct atl_arena *arena, s
     call.user = op;
     call.pipes[0] = (struct files_pipe){output_end, output[1], run->filter != NULL ? on_data : on_messages};
     call.pipes[1] = (struct files_pipe){errors_end, errors[1], on_messages};
-    const enum atl_code code = files_ask_for_code(&call, err);
+    ATL_TRY(files_ask_for_code(&call, err));
     const struct atl_process_end end = {.exit_status = call.reply.exit_status,
                                         .signal = call.reply.signal,
                                         .timed_out = call.reply.timed_out,
                                         .cancelled = call.reply.cancelled};
-    if (code == ATL_OK)
-        on_end(&end, op);
-    return code;
+    on_end(&end, op);
+    return ATL_OK;
 }
 
 enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)

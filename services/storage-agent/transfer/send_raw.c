@@ -54,15 +54,14 @@ static enum atl_code fail_converter(struct atl_error *err)
 static enum atl_code forward_data(struct storage_wire *wire, int socket, const struct atl_nbd_read *range,
                                   struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t done = 0; code == ATL_OK && done < range->size; done += STORAGE_VOLUME_CHUNK_DATA_MAX) {
+    for (size_t done = 0; done < range->size; done += STORAGE_VOLUME_CHUNK_DATA_MAX) {
         const size_t rest = range->size - done;
         const size_t size = rest < STORAGE_VOLUME_CHUNK_DATA_MAX ? rest : STORAGE_VOLUME_CHUNK_DATA_MAX;
         if (atl_read_all(socket, wire->buffer + STORAGE_VOLUME_CHUNK_HEAD, size) != (ssize_t)size)
             return fail_converter(err);
-        code = storage_wire_send_data(wire, range->offset + done, size, err);
+        ATL_TRY(storage_wire_send_data(wire, range->offset + done, size, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Zeros are holes. The wire sends the first of them if the receiver needs a sign of life. */
@@ -92,10 +91,10 @@ static enum atl_code forward_writes(struct storage_wire *wire, int socket, struc
         if (atl_read_all(socket, message, ATL_NBD_REQUEST) != ATL_NBD_REQUEST ||
             !atl_nbd_write_decode(message, size_bytes, &range, &is_zeros) || range.offset != at)
             return fail_converter(err);
-        const enum atl_code code =
-            is_zeros ? forward_zeros(wire, &range, err) : forward_data(wire, socket, &range, err);
-        if (code != ATL_OK)
-            return code;
+        if (is_zeros)
+            ATL_TRY(forward_zeros(wire, &range, err));
+        else
+            ATL_TRY(forward_data(wire, socket, &range, err));
         atl_nbd_reply_encode(&range, 0, message);
         if (!send_all(socket, message, ATL_NBD_REPLY))
             return fail_converter(err);

@@ -44,15 +44,12 @@ enum atl_code storage_source_probe_part(const struct storage_part *part, const c
     struct storage_ends ends = {.length = part->length};
     struct storage_image image = {0};
     enum storage_format format = STORAGE_RAW;
-    enum atl_code code = read_sector(part->fd, part->offset, ends.head, err);
-    if (code == ATL_OK && part->length >= STORAGE_SECTOR)
-        code = read_sector(part->fd, part->offset + ends.length - STORAGE_SECTOR, ends.tail, err);
-    if (code == ATL_OK)
-        code = storage_probe(&ends, name, &format, err);
-    if (code == ATL_OK && storage_probe_head(ends.head) != NULL && !storage_format_is_compressed(format))
-        code = storage_read_image_at(part->fd, part->offset, format, &image, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_sector(part->fd, part->offset, ends.head, err));
+    if (part->length >= STORAGE_SECTOR)
+        ATL_TRY(read_sector(part->fd, part->offset + ends.length - STORAGE_SECTOR, ends.tail, err));
+    ATL_TRY(storage_probe(&ends, name, &format, err));
+    if (storage_probe_head(ends.head) != NULL && !storage_format_is_compressed(format))
+        ATL_TRY(storage_read_image_at(part->fd, part->offset, format, &image, err));
     if (format == STORAGE_VHD && memcmp(ends.tail, "conectix", 8) != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the VHD image is truncated");
     if (image.has_external_files)
@@ -92,10 +89,8 @@ static enum atl_code write_unpacked(const uint8_t *bytes, size_t size, void *use
     struct sink *sink = user;
     for (size_t done = 0; done < size; done += HOLE_BYTES) {
         size_t part = size - done < HOLE_BYTES ? size - done : HOLE_BYTES;
-        enum atl_code code =
-            memcmp(bytes + done, zeroes, part) == 0 ? ATL_OK : write_block(sink, bytes + done, part, err);
-        if (code != ATL_OK)
-            return code;
+        if (memcmp(bytes + done, zeroes, part) != 0)
+            ATL_TRY(write_block(sink, bytes + done, part, err));
         sink->length += part;
     }
     if (sink->unpack->on_progress != NULL) /* the program shares the position of its input */
@@ -125,10 +120,10 @@ enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct 
                                     .good_status = unpack->offset > 0 ? GZIP_WARNING : 0};
     if (lseek(unpack->from, (off_t)unpack->offset, SEEK_SET) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the image: %s", strerror(errno));
-    enum atl_code code = storage_run(&run, err);
-    if (code == ATL_OK && ftruncate(unpack->to, (off_t)sink.length) < 0)
+    ATL_TRY(storage_run(&run, err));
+    if (ftruncate(unpack->to, (off_t)sink.length) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot unpack the image: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 /* --- container templates --- */
@@ -179,14 +174,15 @@ static enum atl_code unpack_head(int fd, const char *program, struct unpacked_he
 enum atl_code storage_source_check_template(int fd, struct atl_error *err)
 {
     struct unpacked_head head = {0};
-    enum atl_code code = read_sector(fd, 0, head.bytes, err);
-    if (code != ATL_OK || storage_probe_is_tar(head.bytes))
-        return code;
+    ATL_TRY(read_sector(fd, 0, head.bytes, err));
+    if (storage_probe_is_tar(head.bytes))
+        return ATL_OK;
     const char *program = find_unpacker(head.bytes);
-    code = program != NULL ? unpack_head(fd, program, &head, err) : ATL_OK;
+    if (program != NULL)
+        ATL_TRY(unpack_head(fd, program, &head, err));
     /* A container can also be created from an archive that a web server has compressed again. */
-    if (code != ATL_OK || storage_probe_is_tar(head.bytes) || find_unpacker(head.bytes) != NULL)
-        return code;
+    if (storage_probe_is_tar(head.bytes) || find_unpacker(head.bytes) != NULL)
+        return ATL_OK;
     const char *format = storage_probe_head(head.bytes);
     return atl_fail(
         err, ATL_E_INVALID, NULL,
@@ -259,15 +255,15 @@ enum atl_code storage_source_first_sector(int fd, enum storage_format format,
     static const size_t pointers[] = {40, 0, 0};
     const uint64_t offset_bits = UINT64_C(0x00fffffffffffe00);
     const uint64_t compressed_or_zero = UINT64_C(0x4000000000000001);
-    enum atl_code code = read_sector(fd, 0, ret_sector, err);
-    for (size_t i = 0; code == ATL_OK && format == STORAGE_QCOW2 && i < ATL_COUNT(pointers); i++) {
+    ATL_TRY(read_sector(fd, 0, ret_sector, err));
+    for (size_t i = 0; format == STORAGE_QCOW2 && i < ATL_COUNT(pointers); i++) {
         uint64_t entry = 0;
         memcpy(&entry, ret_sector + pointers[i], sizeof entry);
         entry = be64toh(entry);
         if ((entry & offset_bits) == 0 || (entry & compressed_or_zero) != 0)
             memset(ret_sector, 0, STORAGE_SECTOR);
         else
-            code = read_sector(fd, entry & offset_bits, ret_sector, err);
+            ATL_TRY(read_sector(fd, entry & offset_bits, ret_sector, err));
     }
-    return code;
+    return ATL_OK;
 }

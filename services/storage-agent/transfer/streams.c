@@ -27,8 +27,8 @@ static enum atl_code send_history(struct storage_wire *wire, const char *text, s
     ATL_CLOSE_AT_EXIT int fd = memfd_create("history", MFD_CLOEXEC);
     if (fd < 0 || pwrite(fd, text, strlen(text), 0) != (ssize_t)strlen(text))
         return atl_fail(err, ATL_E_IO, NULL, "cannot list the snapshots: %s", strerror(errno));
-    const enum atl_code code = storage_wire_send_pipe(wire, fd, &length, err);
-    return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
+    ATL_TRY(storage_wire_send_pipe(wire, fd, &length, err));
+    return storage_wire_send_end(wire, length, err);
 }
 
 static enum atl_code send_snapshot(struct storage_wire *wire, struct storage_pump *pump,
@@ -38,10 +38,9 @@ static enum atl_code send_snapshot(struct storage_wire *wire, struct storage_pum
     uint64_t length = 0;
     atomic_store(&wire->copy->sent_snapshots[0], atl_fnv64_text(ATL_FNV64_INIT, pump->call.snapshot));
     atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since != NULL ? since : ""));
-    enum atl_code code = storage_pump_start(pump, "send", true, err);
-    if (code != ATL_OK)
-        return code;
-    code = storage_pump_end(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
+    ATL_TRY(storage_pump_start(pump, "send", true, err));
+    enum atl_code code =
+        storage_pump_end(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
     atomic_store(&wire->copy->sent_snapshots[0], 0);
     return code == ATL_OK ? storage_wire_send_end(wire, length, err) : code;
 }
@@ -52,14 +51,11 @@ static enum atl_code send_snapshots(struct storage_wire *wire, struct atl_error 
     struct storage_copy *copy = wire->copy;
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     struct storage_history history = {0};
-    enum atl_code code = device_describe(copy->storage, copy->slot.volume.file, &arena, &found, err);
-    if (code == ATL_OK)
-        code = storage_history_plan(found->snapshots, found->n_snapshots, copy->stream_since,
-                                    copy->stream_end, &arena, &history, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(device_describe(copy->storage, copy->slot.volume.file, &arena, &found, err));
+    ATL_TRY(storage_history_plan(found->snapshots, found->n_snapshots, copy->stream_since, copy->stream_end,
+                                 &arena, &history, err));
     wire->expected_bytes = found->used_bytes;
-    code = send_history(wire, storage_history_write(&history, &arena), err);
+    enum atl_code code = send_history(wire, storage_history_write(&history, &arena), err);
     for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
         struct storage_pump pump = pump_for(copy, copy->slot.volume.file, &history, i);
         code = send_snapshot(wire, &pump, err);
@@ -91,9 +87,7 @@ static enum atl_code receive_history(struct storage_wire *wire, struct atl_arena
     if (fd < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot store the list of snapshots: %s", strerror(errno));
     wire->sink = fd;
-    const enum atl_code code = storage_wire_receive(wire, STORAGE_HISTORY_MAX_BYTES, &length, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_wire_receive(wire, STORAGE_HISTORY_MAX_BYTES, &length, err));
     char *text = atl_arena_array(arena, char, length + 1);
     if (pread(fd, text, length, 0) != (ssize_t)length)
         return atl_fail(err, ATL_E_INVALID, NULL, "received an incomplete list of snapshots");
@@ -106,11 +100,11 @@ static enum atl_code drop_snapshots(const struct storage_copy *copy, const struc
                                     struct atl_arena *arena, struct atl_error *err)
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    enum atl_code code = device_describe(copy->storage, copy->slot.temporary, arena, &found, err);
-    for (size_t i = 0; code == ATL_OK && i < found->n_snapshots; i++)
+    ATL_TRY(device_describe(copy->storage, copy->slot.temporary, arena, &found, err));
+    for (size_t i = 0; i < found->n_snapshots; i++)
         if (storage_history_drops(history, found->snapshots[i]))
-            code = device_drop_snapshot(copy->storage, copy->slot.temporary, found->snapshots[i], err);
-    return code;
+            ATL_TRY(device_drop_snapshot(copy->storage, copy->slot.temporary, found->snapshots[i], err));
+    return ATL_OK;
 }
 
 static enum atl_code receive_snapshot(struct storage_wire *wire, struct storage_pump *pump,
@@ -119,11 +113,9 @@ static enum atl_code receive_snapshot(struct storage_wire *wire, struct storage_
     uint64_t length = 0;
     pump->call.folder = wire->copy->slot.volume.format == STORAGE_SUBVOL;
     pump->call.size_bytes = wire->copy->size_bytes;
-    enum atl_code code = storage_pump_start(pump, "receive", false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_pump_start(pump, "receive", false, err));
     wire->sink = pump->fd;
-    code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
+    enum atl_code code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
     return storage_pump_end(pump, code, code == ATL_E_IO, err);
 }
 
@@ -132,14 +124,14 @@ enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct storage_copy *copy = wire->copy;
     struct storage_history history = {0};
-    enum atl_code code = receive_history(wire, &arena, &history, err);
-    if (code == ATL_OK && history.kept > 0)
-        code = drop_snapshots(copy, &history, &arena, err);
-    for (size_t i = history.kept; code == ATL_OK && i < history.count; i++) {
+    ATL_TRY(receive_history(wire, &arena, &history, err));
+    if (history.kept > 0)
+        ATL_TRY(drop_snapshots(copy, &history, &arena, err));
+    for (size_t i = history.kept; i < history.count; i++) {
         struct storage_pump pump = pump_for(copy, copy->slot.temporary, &history, i);
-        code = receive_snapshot(wire, &pump, err);
+        ATL_TRY(receive_snapshot(wire, &pump, err));
     }
-    if (code != ATL_OK || copy->slot.is_replica)
-        return code;
+    if (copy->slot.is_replica)
+        return ATL_OK;
     return device_drop_snapshot(copy->storage, copy->slot.temporary, STORAGE_MOVE_SNAPSHOT, err);
 }

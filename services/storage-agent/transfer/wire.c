@@ -73,11 +73,9 @@ static enum atl_code throttle_sender(const struct storage_wire *wire, struct atl
 static enum atl_code read_result(struct storage_wire *wire, struct atl_error *err)
 {
     for (size_t got = 1; got > 0 && wire->answer_size < STORAGE_WIRE_ANSWER_MAX; wire->answer_size += got) {
-        enum atl_code code = atl_stream_read(wire->stream, wire->answer + wire->answer_size,
-                                             STORAGE_WIRE_ANSWER_MAX - wire->answer_size,
-                                             atl_clock_monotonic() + FIRST_TIMEOUT, &got, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_read(wire->stream, wire->answer + wire->answer_size,
+                                STORAGE_WIRE_ANSWER_MAX - wire->answer_size,
+                                atl_clock_monotonic() + FIRST_TIMEOUT, &got, err));
     }
     if (strcmp(wire->answer, "OK") == 0)
         return ATL_OK;
@@ -92,10 +90,8 @@ static enum atl_code check_for_rejection(struct storage_wire *wire, struct atl_e
         got == 0)
         return ATL_OK; /* no result yet; the next write detects a broken stream */
     wire->answer_size = got;
-    enum atl_code code = read_result(wire, err);
-    return code != ATL_OK
-               ? code
-               : atl_fail(err, ATL_E_INTERNAL, NULL, "the target node accepted an incomplete volume");
+    ATL_TRY(read_result(wire, err));
+    return atl_fail(err, ATL_E_INTERNAL, NULL, "the target node accepted an incomplete volume");
 }
 
 static enum atl_code send_chunk(struct storage_wire *wire, const struct storage_volume_chunk *chunk,
@@ -106,11 +102,10 @@ static enum atl_code send_chunk(struct storage_wire *wire, const struct storage_
     if (!chunk->end)
         add_to_sum(wire, wire->buffer, size);
     wire->sent += size;
-    enum atl_code code =
-        atl_stream_write(wire->stream, wire->buffer, size, atl_clock_monotonic() + FIRST_TIMEOUT, err);
-    if (code == ATL_OK && !chunk->end)
-        code = check_for_rejection(wire, err);
-    return code == ATL_OK ? throttle_sender(wire, err) : code;
+    ATL_TRY(atl_stream_write(wire->stream, wire->buffer, size, atl_clock_monotonic() + FIRST_TIMEOUT, err));
+    if (!chunk->end)
+        ATL_TRY(check_for_rejection(wire, err));
+    return throttle_sender(wire, err);
 }
 
 /* A device does not show its holes. A chunk of zeros now and then keeps the receiver waiting. */
@@ -170,23 +165,22 @@ enum atl_code storage_wire_send_end(struct storage_wire *wire, uint64_t length, 
 
 enum atl_code storage_wire_finish(struct storage_wire *wire, struct atl_error *err)
 {
-    const enum atl_code code = atl_stream_finish(wire->stream, atl_clock_monotonic() + FINISH_TIMEOUT, err);
-    return code == ATL_OK ? read_result(wire, err) : code;
+    ATL_TRY(atl_stream_finish(wire->stream, atl_clock_monotonic() + FINISH_TIMEOUT, err));
+    return read_result(wire, err);
 }
 
 enum atl_code storage_wire_send_file(struct storage_wire *wire, struct atl_error *err)
 {
     const int fd = wire->copy->source;
     const off_t size = lseek(fd, 0, SEEK_END);
-    enum atl_code code = ATL_OK;
     if (size < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the size of the volume: %s", strerror(errno));
-    for (off_t at = 0, data = 0, hole = 0; at < size && code == ATL_OK; at = hole) {
+    for (off_t at = 0, data = 0, hole = 0; at < size; at = hole) {
         if (!storage_next_extent(fd, at, size, &data, &hole))
             return atl_fail(err, ATL_E_IO, NULL, "cannot read the volume: %s", strerror(errno));
-        code = send_extent(wire, (uint64_t)data, (uint64_t)hole, (uint64_t)size, err);
+        ATL_TRY(send_extent(wire, (uint64_t)data, (uint64_t)hole, (uint64_t)size, err));
     }
-    return code == ATL_OK ? storage_wire_send_end(wire, (uint64_t)size, err) : code;
+    return storage_wire_send_end(wire, (uint64_t)size, err);
 }
 
 enum atl_code storage_wire_send_pipe(struct storage_wire *wire, int fd, uint64_t *ret_length,
@@ -258,23 +252,16 @@ enum atl_code storage_wire_receive(struct storage_wire *wire, uint64_t limit, ui
     uint8_t digest[STORAGE_VOLUME_CHUNK_DIGEST];
     for (uint64_t from = 0;; from = chunk.offset + chunk.length) {
         const atl_ns timeout = from == 0 || wire->copy->stream_end != NULL ? FIRST_TIMEOUT : IDLE_TIMEOUT;
-        enum atl_code code = atl_stream_read_all(wire->stream, wire->buffer, STORAGE_VOLUME_CHUNK_HEAD,
-                                                 atl_clock_monotonic() + timeout, err);
-        if (code == ATL_OK)
-            code = storage_volume_chunk_unpack(wire->buffer, from, limit, &chunk, err);
-        if (code == ATL_OK)
-            code = atl_stream_read_all(wire->stream, wire->buffer + STORAGE_VOLUME_CHUNK_HEAD, chunk.length,
-                                       atl_clock_monotonic() + IDLE_TIMEOUT, err);
-        if (code == ATL_OK)
-            code = clear_gap(wire, from, chunk.offset, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_stream_read_all(wire->stream, wire->buffer, STORAGE_VOLUME_CHUNK_HEAD,
+                                    atl_clock_monotonic() + timeout, err));
+        ATL_TRY(storage_volume_chunk_unpack(wire->buffer, from, limit, &chunk, err));
+        ATL_TRY(atl_stream_read_all(wire->stream, wire->buffer + STORAGE_VOLUME_CHUNK_HEAD, chunk.length,
+                                    atl_clock_monotonic() + IDLE_TIMEOUT, err));
+        ATL_TRY(clear_gap(wire, from, chunk.offset, err));
         if (chunk.end)
             break;
         add_to_sum(wire, wire->buffer, STORAGE_VOLUME_CHUNK_HEAD + chunk.length);
-        code = write_chunk(wire, &chunk, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(write_chunk(wire, &chunk, err));
         show_progress(wire->copy, chunk.offset, wire->copy->size_bytes);
     }
     end_sum(wire, digest);

@@ -91,9 +91,7 @@ static enum atl_code pack_folder(struct storage_copy *copy, int folder,
                                  const struct storage_folder_copy *control)
 {
     struct stat root;
-    const enum atl_code code = fit_image(copy, folder);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fit_image(copy, folder));
     if (fstat(folder, &root) != 0 ||
         (copy->slot.device_bytes == 0 && ftruncate(copy->slot.fd, (off_t)copy->size_bytes) != 0))
         return storage_folder_copy_fail(&copy->err, copy->slot.volume.name);
@@ -107,9 +105,7 @@ static enum atl_code unpack_image(struct storage_copy *copy, int image)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
     struct statvfs space;
-    enum atl_code code = files_mount_image(image, &folder, &copy->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(files_mount_image(image, &folder, &copy->err));
     if (fstatvfs(folder, &space) != 0)
         return storage_folder_copy_fail(&copy->err, NULL);
     struct storage_folder_copy folder_copy = {.cancel = &copy->cancel,
@@ -117,12 +113,10 @@ static enum atl_code unpack_image(struct storage_copy *copy, int image)
                                               .total_bytes =
                                                   (space.f_blocks - space.f_bfree) * space.f_frsize,
                                               .limit_bytes_s = copy->limit_bytes_s};
-    code = copy->driver->check_copy(copy->storage, -1, folder_copy.total_bytes, &copy->err);
-    if (code == ATL_OK)
-        code = storage_folder_copy(&folder_copy, folder, copy->slot.fd, &copy->err);
-    if (code == ATL_OK)
-        (void)files_unlinkat(copy->slot.fd, "lost+found", AT_REMOVEDIR); /* only if it is empty */
-    return code;
+    ATL_TRY(copy->driver->check_copy(copy->storage, -1, folder_copy.total_bytes, &copy->err));
+    ATL_TRY(storage_folder_copy(&folder_copy, folder, copy->slot.fd, &copy->err));
+    (void)files_unlinkat(copy->slot.fd, "lost+found", AT_REMOVEDIR); /* only if it is empty */
+    return ATL_OK;
 }
 
 static enum atl_code copy_data(struct storage_copy *copy, const struct storage_source *source)
@@ -146,10 +140,8 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
         folder_copy.total_bytes += storage_folder_copy_measure(source->lower_fds[i]);
     bool is_verbatim =
         format == copy->slot.volume.format && (format == STORAGE_RAW || format == STORAGE_SUBVOL);
-    enum atl_code code = copy->driver->check_copy(copy->storage, is_verbatim ? source->fd : -1,
-                                                  folder_copy.total_bytes, &copy->err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(copy->driver->check_copy(copy->storage, is_verbatim ? source->fd : -1, folder_copy.total_bytes,
+                                     &copy->err));
     if (format == STORAGE_SUBVOL && !is_verbatim)
         return pack_folder(copy, source->fd, &folder_copy);
     if (is_device) /* its holes are read too */
@@ -227,9 +219,7 @@ static enum atl_code choose_kind(struct storage_copy *copy, bool *ret_changes, s
                                           (copy->storage->formats & 1U << STORAGE_SUBVOL) != 0);
     if (!may_change || copy->size_bytes == 0 || !op->options.format_is_wish)
         return ATL_OK;
-    const enum atl_code code = copy->driver->read_usage(copy->storage, &usage, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(copy->driver->read_usage(copy->storage, &usage, err));
     *ret_changes = is_folder ? !usage.has_quotas : usage.has_quotas && has_plain_ext4(op);
     if (*ret_changes)
         op->options.format = storage_format_to_text(is_folder ? STORAGE_RAW : STORAGE_SUBVOL);
@@ -381,12 +371,12 @@ static enum atl_code choose_name(struct storage_job *job, struct storage_volume 
     const Atoll__Storage__V1__RenameRequest *params = (const void *)job->input;
     const struct storage_volume *volume = &job->volume;
     if (params->to != NULL) {
-        enum atl_code code = storage_volume_parse(params->to, "to", ret_volume, &job->err);
-        if (code == ATL_OK && (ret_volume->vmid != params->vmid || ret_volume->format != volume->format ||
-                               ret_volume->base || strcmp(ret_volume->storage, volume->storage) != 0))
+        ATL_TRY(storage_volume_parse(params->to, "to", ret_volume, &job->err));
+        if (ret_volume->vmid != params->vmid || ret_volume->format != volume->format || ret_volume->base ||
+            strcmp(ret_volume->storage, volume->storage) != 0)
             return atl_fail(&job->err, ATL_E_INVALID, "to", "'%s' cannot become '%s'", params->volid,
                             params->to);
-        return code;
+        return ATL_OK;
     }
     struct storage_plan plan = {.volume = *volume, .next_free = true};
     struct storage_volume base;

@@ -22,15 +22,12 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
 {
     storage_driver_set_node(atl_task_node(task));
     storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
-    enum atl_code code =
-        storage_config_read(storage_cfg, strlen(storage_cfg), arena, &ret_target->config, err);
-    if (code == ATL_OK)
-        code = storage_config_require(&ret_target->config, storage, &ret_target->storage, err);
-    if (code == ATL_OK)
-        code = storage_driver_require(ret_target->storage, &ret_target->driver, err);
-    if (code == ATL_OK && ret_target->driver->is_backup_server)
-        code = storage_fetch_password(task, &ret_target->config, storage, arena, err);
-    return code;
+    ATL_TRY(storage_config_read(storage_cfg, strlen(storage_cfg), arena, &ret_target->config, err));
+    ATL_TRY(storage_config_require(&ret_target->config, storage, &ret_target->storage, err));
+    ATL_TRY(storage_driver_require(ret_target->storage, &ret_target->driver, err));
+    if (ret_target->driver->is_backup_server)
+        ATL_TRY(storage_fetch_password(task, &ret_target->config, storage, arena, err));
+    return ATL_OK;
 }
 
 /* --- imgdel --- */
@@ -46,16 +43,13 @@ static enum atl_code remove_volume(struct atl_task *task, const uint8_t *spec, s
     struct storage_volume volume;
     struct storage_target target;
     bool was_there = false;
-    enum atl_code code = storage_volume_parse(job->volid, "volume", &volume, err);
-    if (code == ATL_OK)
-        code = storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err);
-    if (code == ATL_OK && job->is_active)
+    ATL_TRY(storage_volume_parse(job->volid, "volume", &volume, err));
+    ATL_TRY(storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err));
+    if (job->is_active)
         storage_health_assume(target.storage);
-    if (code == ATL_OK)
-        code = target.driver->remove(target.storage, &volume, &was_there, err);
-    if (code == ATL_OK)
-        atl_task_log(task, was_there ? "Removed volume '%s'" : "Volume '%s' was already removed", job->volid);
-    return code;
+    ATL_TRY(target.driver->remove(target.storage, &volume, &was_there, err));
+    atl_task_log(task, was_there ? "Removed volume '%s'" : "Volume '%s' was already removed", job->volid);
+    return ATL_OK;
 }
 
 /* --- imgcopy --- */
@@ -145,10 +139,8 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     struct storage_slot slot = {.fd = -1};
     (void)atl_copy(slot.folder, sizeof slot.folder, job->folder);
     (void)atl_copy(slot.temporary, sizeof slot.temporary, job->temporary);
-    enum atl_code code = storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err);
-    if (code != ATL_OK)
-        return code;
-    code = storage_volume_parse_name(job->volume, "filename", &slot.volume, err);
+    ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err));
+    enum atl_code code = storage_volume_parse_name(job->volume, "filename", &slot.volume, err);
     (void)atl_copy(slot.volume.storage, sizeof slot.volume.storage, job->storage);
     atl_task_log(task, "starting file import from: %s", job->filename != NULL ? job->filename : job->volume);
     atl_task_log(task, "target: %s, %" PRIu64 " bytes", storage_volume_to_text(&slot.volume, &arena),

@@ -83,9 +83,7 @@ static enum atl_code read_reply(int fd, atomic_uint *progress, struct atl_arena 
     ATL_BUF_AT_EXIT struct atl_buf buffer = {0};
     for (;;) {
         size_t length = 0;
-        const enum atl_code code = read_line(fd, &buffer, &length, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(read_line(fd, &buffer, &length, err));
         ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
         const bool is_progress =
             length > sizeof progress_key && memcmp(buffer.data, progress_key, sizeof progress_key - 1) == 0;
@@ -114,9 +112,7 @@ static enum atl_code exchange(const char *line, int lock, atomic_uint *progress,
     if (fd < 0 || !atl_descriptors_send(fd, line, strlen(line), &lock, lock >= 0) ||
         shutdown(fd, SHUT_WR) != 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker is not available");
-    const enum atl_code code = read_reply(fd, progress, arena, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_reply(fd, progress, arena, &reply, err));
     if (reply->error != NULL)
         return atl_fail(err, atl_worker_error_from_text(reply->error), NULL, "%s",
                         reply->message != NULL ? reply->message : reply->error);
@@ -138,11 +134,9 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     struct storage_usage usage = {0};
     ATL_CLEANUP(storage_lock_release) struct storage_lock lock = {.turn = -1, .tool = -1};
-    enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, err);
-    if (code == ATL_OK && usage.needs_lock && storage_verb_needs_lock(call->verb))
-        code = storage_lock_acquire(storage, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_health_read(storage, STORAGE_LAST, &usage, err));
+    if (usage.needs_lock && storage_verb_needs_lock(call->verb))
+        ATL_TRY(storage_lock_acquire(storage, &lock, err));
     Atoll__Storage__V1__WorkerRequest *request = storage_worker_request(storage, call->verb, &own);
     pb_storage_worker_request_set_volume(request, call->volume);
     pb_storage_worker_request_set_snapshot(request, call->snapshot);
@@ -158,8 +152,9 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     request->read_only = request->has_read_only = call->read_only;
     request->for_qemu = request->has_for_qemu = call->for_qemu;
     request->only_reads = request->has_only_reads = call->only_reads;
-    code = exchange(storage_worker_encode(request, &own), call->pipe > 0 ? call->pipe : lock.tool,
-                    call->progress, call->arena != NULL ? call->arena : &own, &reply, &cause);
+    enum atl_code code =
+        exchange(storage_worker_encode(request, &own), call->pipe > 0 ? call->pipe : lock.tool,
+                 call->progress, call->arena != NULL ? call->arena : &own, &reply, &cause);
     call->reply = call->arena != NULL ? reply : NULL;
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "storage '%s': %s", storage->id, cause.text);
 }

@@ -113,11 +113,10 @@ static enum atl_code fence_old_clients(const struct storage_definition *storage,
         struct storage_worker_call call = {
             .verb = "fence", .volume = activation->volume, .to = activation->reply->findings[i]->name};
         bool is_fenced = false;
-        enum atl_code code = call.to != NULL ? storage_read_fenced(call.to, &is_fenced, err) : ATL_OK;
-        if (code == ATL_OK && is_fenced)
-            code = storage_worker_call(storage, &call, err);
-        if (code != ATL_OK)
-            return code;
+        if (call.to != NULL)
+            ATL_TRY(storage_read_fenced(call.to, &is_fenced, err));
+        if (is_fenced)
+            ATL_TRY(storage_worker_call(storage, &call, err));
         if (is_fenced)
             atl_log(ATL_NOTICE, "client-fenced", "blocklisted the clients of '%s:%s' on the fenced node %s",
                     storage->id, call.volume, call.to);
@@ -138,11 +137,10 @@ static enum atl_code activate(const struct storage_definition *storage, const st
     call->verb = "activate";
     call->volume = volume->file;
     call->read_only = volume->base || call->snapshot != NULL;
-    enum atl_code code = storage_worker_call(storage, call, err);
-    if (code == ATL_OK)
-        code = fence_old_clients(storage, call, err);
-    if (code != ATL_OK || call->reply->path != NULL || (call->for_qemu && call->reply->network != NULL))
-        return code;
+    ATL_TRY(storage_worker_call(storage, call, err));
+    ATL_TRY(fence_old_clients(storage, call, err));
+    if (call->reply->path != NULL || (call->for_qemu && call->reply->network != NULL))
+        return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL, "the driver of storage '%s' gave no path", storage->id);
 }
 
@@ -156,9 +154,7 @@ enum atl_code storage_holders_add(const struct storage_definition *storage,
                                        .for_qemu = hold->for_qemu,
                                        .only_reads = hold->only_reads,
                                        .arena = arena};
-    const enum atl_code code = activate(storage, volume, &call, &record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(activate(storage, volume, &call, &record, err));
     *ret_reply = call.reply;
     if (call.reply->network != NULL)
         return ATL_OK;
@@ -175,16 +171,13 @@ enum atl_code storage_holders_open(const struct storage_definition *storage,
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLOSE_AT_EXIT int record = -1;
     struct storage_worker_call call = {.snapshot = snapshot, .only_reads = true, .arena = &arena};
-    enum atl_code code = activate(storage, volume, &call, &record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(activate(storage, volume, &call, &record, err));
     ATL_CLOSE_AT_EXIT int fd = files_open(call.reply->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", call.reply->path, strerror(errno));
-    code = add_holder(record, describe_descriptor(fd, &arena), &arena, err);
-    if (code == ATL_OK)
-        *ret_fd = ATL_STEAL_FD(fd);
-    return code;
+    ATL_TRY(add_holder(record, describe_descriptor(fd, &arena), &arena, err));
+    *ret_fd = ATL_STEAL_FD(fd);
+    return ATL_OK;
 }
 
 void storage_holders_release(const struct storage_volume *volume)

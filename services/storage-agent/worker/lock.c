@@ -237,9 +237,7 @@ enum atl_code storage_lock_break(const struct storage_definition *storage, const
 enum atl_code storage_read_fenced(const char *node, bool *ret_is_fenced, struct atl_error *err)
 {
     ATL_CLEANUP(close_lock) struct storage_lock lock = lock_of(NULL);
-    const enum atl_code code = open_bus(&lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_bus(&lock, err));
     ATL_CLEANUP(attempt_done) struct attempt attempt;
     attempt_init(&attempt, &lock);
     const Atoll__Ha__V1__NodeRecord *record = read_record(&attempt, node);

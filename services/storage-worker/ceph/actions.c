@@ -9,8 +9,8 @@ enum { DAEMON = 1, LAYOUT = 2, CHANGES = 4, FILES = 8, HOST = 16 };
 
 static enum atl_code unmount_storage(struct worker_node *node, struct atl_error *err)
 {
-    const enum atl_code code = worker_require(node->job->name, "name", err);
-    return code == ATL_OK ? worker_mount_abandon(node->call, node->job->name, "ceph", err) : code;
+    ATL_TRY(worker_require(node->job->name, "name", err));
+    return worker_mount_abandon(node->call, node->job->name, "ceph", err);
 }
 
 static const struct action {
@@ -82,10 +82,10 @@ static enum atl_code run(struct worker_call *call, const struct action *action, 
                   .report = pb_disk_report_new(call->arena)}};
     call->out->ceph = node.report;
     node.report->host = pb_ceph_host_new(call->arena);
-    enum atl_code code = (action->needs & FILES) != 0 ? worker_node_write_files(&node, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = action->fn(&node, err);
-    return code == ATL_OK && (action->needs & HOST) != 0 ? worker_node_inspect(&node, err) : code;
+    if ((action->needs & FILES) != 0)
+        ATL_TRY(worker_node_write_files(&node, err));
+    ATL_TRY(action->fn(&node, err));
+    return (action->needs & HOST) != 0 ? worker_node_inspect(&node, err) : ATL_OK;
 }
 
 static enum atl_code serve(struct worker_call *call, struct atl_error *err)

@@ -71,8 +71,8 @@ enum atl_code worker_node_commands(struct worker_node *node, struct atl_error *e
 {
     struct worker_ceph ceph = {0};
     enum { UNKNOWN, PRESENT, MISSING } manager = UNKNOWN;
-    const enum atl_code code = worker_node_log_in(node, &ceph, err);
-    for (size_t i = 0; code == ATL_OK && i < node->job->n_commands; i++) {
+    ATL_TRY(worker_node_log_in(node, &ceph, err));
+    for (size_t i = 0; i < node->job->n_commands; i++) {
         const Atoll__Ceph__V1__Command *command = node->job->commands[i];
         struct reply reply = {-EHOSTDOWN, .message = atl_arena_strdup(node->arena, "no manager answers")};
         if (command->needs_manager && manager == UNKNOWN)
@@ -88,16 +88,14 @@ enum atl_code worker_node_commands(struct worker_node *node, struct atl_error *e
         answer->message = reply.message;
         pb_ceph_report_add_answers(node->report, node->arena, NULL, answer);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code require(struct worker_node *node, const char *json, struct reply *ret_reply,
                              struct atl_error *err)
 {
     struct worker_ceph ceph = {0};
-    const enum atl_code code = worker_node_log_in(node, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_node_log_in(node, &ceph, err));
     *ret_reply = send_command(node, &ceph, json);
     if (ret_reply->result == -ETIMEDOUT)
         return worker_ceph_fail(&ceph, ret_reply->result, err);
@@ -109,10 +107,10 @@ enum atl_code worker_node_command(struct worker_node *node, const char *json, ch
                                   struct atl_error *err)
 {
     struct reply reply = {0};
-    const enum atl_code code = require(node, json, &reply, err);
-    if (code == ATL_OK && ret_output != NULL)
+    ATL_TRY(require(node, json, &reply, err));
+    if (ret_output != NULL)
         *ret_output = reply.output;
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code worker_node_fetch_key(struct worker_node *node, const char *entity, const char *caps,
@@ -121,9 +119,7 @@ enum atl_code worker_node_fetch_key(struct worker_node *node, const char *entity
     struct reply reply = {0};
     const char *json = atl_arena_format(
         node->arena, "{\"prefix\":\"auth get-or-create\",\"entity\":\"%s\",\"caps\":[%s]}", entity, caps);
-    const enum atl_code code = require(node, json, &reply, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(require(node, json, &reply, err));
     return atl_fs_replace(path, reply.output, reply.size,
                           &(const struct atl_fs_replace_options){.sync = true}, err);
 }

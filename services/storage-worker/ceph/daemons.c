@@ -28,21 +28,17 @@ enum atl_code worker_node_begin_folder(struct worker_node *node, const char *kin
         return atl_fail(err, ATL_E_STATE, NULL,
                         "ceph binary not installed: ceph-%s; run 'atoll ceph install'", kind);
     *ret_draft = atl_arena_format(node->arena, "%s/.new-%s", parent, name);
-    enum atl_code code =
-        WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", parent);
-    if (code == ATL_OK)
-        code = remove_folder(node, *ret_draft, err);
-    if (code == ATL_OK && mkdir(*ret_draft, 0700) != 0)
+    ATL_TRY(WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", parent));
+    ATL_TRY(remove_folder(node, *ret_draft, err));
+    if (mkdir(*ret_draft, 0700) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create %s: %s", *ret_draft, strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code worker_node_commit_folder(struct worker_node *node, const char *draft, const char *kind,
                                         const char *name, struct atl_error *err)
 {
-    const enum atl_code code = WORKER_NODE_RUN(node, err, "coreutils", "chown", "-R", "ceph:ceph", draft);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(WORKER_NODE_RUN(node, err, "coreutils", "chown", "-R", "ceph:ceph", draft));
     ATL_CLOSE_AT_EXIT int parent =
         open(atl_arena_format(node->arena, WORKER_CEPH_DATA "/%s", kind), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (parent < 0 || rename(draft, worker_node_folder(node, kind, name)) != 0 || fsync(parent) != 0)
@@ -90,20 +86,16 @@ enum atl_code worker_node_create(struct worker_node *node, struct atl_error *err
     const char *draft = NULL;
     if (access(worker_node_folder(node, kind, name), F_OK) == 0)
         return worker_node_control(node, "enable", kind, name, err);
-    enum atl_code code = worker_node_begin_folder(node, kind, name, &draft, err);
-    if (code == ATL_OK)
-        code = fill_folder(node, draft, err);
-    if (code == ATL_OK)
-        code = worker_node_commit_folder(node, draft, kind, name, err);
-    return code != ATL_OK ? code : worker_node_control(node, "enable", kind, name, err);
+    ATL_TRY(worker_node_begin_folder(node, kind, name, &draft, err));
+    ATL_TRY(fill_folder(node, draft, err));
+    ATL_TRY(worker_node_commit_folder(node, draft, kind, name, err));
+    return worker_node_control(node, "enable", kind, name, err);
 }
 
 enum atl_code worker_node_remove(struct worker_node *node, struct atl_error *err)
 {
-    const enum atl_code code = worker_node_control(node, "disable", node->job->kind, node->job->name, err);
-    return code != ATL_OK
-               ? code
-               : remove_folder(node, worker_node_folder(node, node->job->kind, node->job->name), err);
+    ATL_TRY(worker_node_control(node, "disable", node->job->kind, node->job->name, err));
+    return remove_folder(node, worker_node_folder(node, node->job->kind, node->job->name), err);
 }
 
 enum atl_code worker_node_switch(struct worker_node *node, struct atl_error *err)
@@ -114,14 +106,15 @@ enum atl_code worker_node_switch(struct worker_node *node, struct atl_error *err
 enum atl_code worker_node_sync(struct worker_node *node, struct atl_error *err)
 {
     const Atoll__Ceph__V1__Host *host = node->report->host;
-    enum atl_code code = worker_node_has_systemd() ? ATL_OK : worker_node_inspect(node, err);
-    for (size_t i = 0; code == ATL_OK && i < host->n_daemons; i++) {
+    if (!worker_node_has_systemd())
+        ATL_TRY(worker_node_inspect(node, err));
+    for (size_t i = 0; i < host->n_daemons; i++) {
         char *name = atl_arena_strdup(node->arena, host->daemons[i]);
         const char *kind = strsep(&name, ".");
         if (!worker_node_is_enabled(node, kind, name))
-            code = worker_node_control(node, "enable", kind, name, err);
+            ATL_TRY(worker_node_control(node, "enable", kind, name, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code worker_node_new_key(struct worker_node *node, struct atl_error *err)

@@ -53,10 +53,8 @@ enum atl_code worker_node_write_files(struct worker_node *node, struct atl_error
             CONF " belongs to another Ceph cluster; give its storages monhost and keyring, and remove it");
     if (mkdir(FOLDER, 0755) == 0)
         (void)chmod(FOLDER, 0755); /* QEMU reads the file; it reports a failure */
-    const enum atl_code code = update(node, CONF, make_copy(node), 0644, err);
-    return code != ATL_OK || node->login->keyring == NULL
-               ? code
-               : update(node, KEYRING, node->login->keyring, 0600, err);
+    ATL_TRY(update(node, CONF, make_copy(node), 0644, err));
+    return node->login->keyring == NULL ? ATL_OK : update(node, KEYRING, node->login->keyring, 0600, err);
 }
 
 enum atl_code worker_node_remove_files(struct worker_node *node, struct atl_error *err)

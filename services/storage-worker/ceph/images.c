@@ -64,11 +64,8 @@ static int search_pool(struct worker_node *node, rados_ioctx_t io)
 enum atl_code worker_node_find_image(struct worker_node *node, struct atl_error *err)
 {
     struct worker_ceph ceph = {0};
-    enum atl_code code = worker_require(node->job->pool, "pool", err);
-    if (code == ATL_OK)
-        code = worker_node_log_in(node, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_require(node->job->pool, "pool", err));
+    ATL_TRY(worker_node_log_in(node, &ceph, err));
     int result = RADOS(ioctx_create)(ceph.cluster, node->job->pool, &ceph.io);
     if (result == 0) {
         result = search_pool(node, ceph.io);

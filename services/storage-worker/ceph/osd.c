@@ -69,16 +69,15 @@ enum atl_code worker_node_check_osd(struct worker_node *node, struct atl_error *
     if (has_volumes && node->job->count > 1)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "osds-per-device cannot be combined with db_dev or wal_dev");
-    enum atl_code code = has_volumes ? worker_disks_survey(&node->disks, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (has_volumes)
+        ATL_TRY(worker_disks_survey(&node->disks, err));
     pb_disk_job_add_devices(claim, node->arena, NULL, layout->dev);
     if (layout->db_dev != NULL && !is_shared(node, layout->db_dev))
         pb_disk_job_add_devices(claim, node->arena, NULL, layout->db_dev);
     if (layout->wal_dev != NULL && !is_shared(node, layout->wal_dev) &&
         (layout->db_dev == NULL || strcmp(layout->db_dev, layout->wal_dev) != 0))
         pb_disk_job_add_devices(claim, node->arena, NULL, layout->wal_dev);
-    code = worker_disks_claim(&node->disks, err);
+    enum atl_code code = worker_disks_claim(&node->disks, err);
     layout->dev = claim->devices[0];
     node->report->host->disks = node->disks.report->disks;
     node->report->host->n_disks = node->disks.report->n_disks;
@@ -126,15 +125,12 @@ static enum atl_code create_volumes(struct worker_node *node, struct atl_error *
     add_option(&words, "--block.wal", device_of(node, layout->wal_dev));
     add_option(&words, "--block.wal-size", size_of(node, layout->has_wal_dev_size, layout->wal_dev_size));
     add_option(&words, is_batch ? "--yes" : "--data", device_of(node, layout->dev));
-    enum atl_code code =
-        WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP);
-    if (code == ATL_OK)
-        code = worker_node_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
-                                     BOOTSTRAP "/ceph.keyring", err);
-    if (code == ATL_OK)
-        code = WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
-                               "ceph-osd.target");
-    return code != ATL_OK ? code : run_ceph_volume(node, words.items, err);
+    ATL_TRY(WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP));
+    ATL_TRY(worker_node_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
+                                  BOOTSTRAP "/ceph.keyring", err));
+    ATL_TRY(WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
+                            "ceph-osd.target"));
+    return run_ceph_volume(node, words.items, err);
 }
 
 static enum atl_code name_new_osds(struct worker_node *node, struct atl_error *err)
@@ -154,16 +150,14 @@ static enum atl_code name_new_osds(struct worker_node *node, struct atl_error *e
 
 enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error *err)
 {
-    enum atl_code code = worker_node_check_osd(node, err);
-    for (size_t i = 0; code == ATL_OK && i < node->disks.job->n_devices; i++) /* they may have an empty GPT */
-        code = WORKER_NODE_RUN(node, err, "util-linux", "wipefs", "--all", node->disks.job->devices[i]);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_node_check_osd(node, err));
+    for (size_t i = 0; i < node->disks.job->n_devices; i++) /* they may have an empty GPT */
+        ATL_TRY(WORKER_NODE_RUN(node, err, "util-linux", "wipefs", "--all", node->disks.job->devices[i]));
     worker_disks_settle(&node->disks);
     if (!worker_node_has_systemd())
         return worker_node_create_direct_osd(node, err);
-    code = create_volumes(node, err);
-    return code != ATL_OK ? code : name_new_osds(node, err);
+    ATL_TRY(create_volumes(node, err));
+    return name_new_osds(node, err);
 }
 
 /* --- existing OSDs --- */
@@ -219,19 +213,16 @@ enum atl_code worker_node_destroy_osd(struct worker_node *node, struct atl_error
     const char *folder = worker_node_folder(node, "osd", node->job->name);
     ATL_FREE_AT_EXIT char *disk = realpath(atl_arena_format(node->arena, "%s/block", folder), NULL);
     struct atl_error cause = {0};
-    enum atl_code code = list_volumes(node, node->job->name, err);
-    if (code == ATL_OK)
-        code = worker_node_control(node, "disable", "osd", node->job->name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_volumes(node, node->job->name, err));
+    ATL_TRY(worker_node_control(node, "disable", "osd", node->job->name, err));
     if (worker_node_has_systemd())
         disable_activation(node);
     if (node->report->n_volumes > 0)
         release_volumes(node);
     (void)umount2(folder, UMOUNT_NOFOLLOW); /* removing the folder fails if it stays mounted */
-    code = worker_node_remove(node, err);
-    if (code != ATL_OK || worker_node_has_systemd() || disk == NULL)
-        return code;
+    ATL_TRY(worker_node_remove(node, err));
+    if (worker_node_has_systemd() || disk == NULL)
+        return ATL_OK;
     (void)!chown(disk, 0, (gid_t)-1); /* the next boot does it otherwise */
     pb_disk_job_add_devices(node->disks.job, node->arena, NULL, atl_arena_strdup(node->arena, disk));
     if (node->job->wipes && worker_disks_wipe(&node->disks, &cause) != ATL_OK)

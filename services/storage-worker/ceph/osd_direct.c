@@ -15,9 +15,7 @@ static enum atl_code register_osd(struct worker_node *node, const char *uuid, st
         atl_arena_format(node->arena, "{\"prefix\":\"osd new\",\"format\":\"json\",\"uuid\":\"%s\"%s%s}",
                          uuid, old != NULL ? ",\"id\":" : "", old != NULL ? old : "");
     char *output = NULL;
-    const enum atl_code code = worker_node_command(node, json, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_node_command(node, json, &output, err));
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(output, strlen(output));
     if (atl_json_get(answer, "osdid") == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "Ceph has not named the new OSD");
@@ -33,13 +31,11 @@ static enum atl_code format_disk(struct worker_node *node, const char *draft, co
     struct atl_arena *arena = node->arena;
     const char *id = node->report->text;
     const char *class = node->job->layout->crush_device_class;
-    enum atl_code code = worker_node_fetch_key(node, atl_arena_format(arena, "osd.%s", id), caps,
-                                               atl_arena_format(arena, "%s/keyring", draft), err);
-    if (code == ATL_OK && class != NULL)
-        code = atl_fs_replace(atl_arena_format(arena, "%s/crush_device_class", draft), class, strlen(class),
-                              NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_node_fetch_key(node, atl_arena_format(arena, "osd.%s", id), caps,
+                                  atl_arena_format(arena, "%s/keyring", draft), err));
+    if (class != NULL)
+        ATL_TRY(atl_fs_replace(atl_arena_format(arena, "%s/crush_device_class", draft), class, strlen(class),
+                               NULL, err));
     if (symlink(node->job->layout->dev, atl_arena_format(arena, "%s/block", draft)) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot link the disk to %s: %s", draft, strerror(errno));
     return WORKER_NODE_RUN(node, err, "ceph-osd", "ceph-osd", "--mkfs", "--id", id, "--osd-uuid", uuid,
@@ -59,12 +55,9 @@ enum atl_code worker_node_create_direct_osd(struct worker_node *node, struct atl
 {
     char uuid[ATL_UUID_SIZE];
     const char *draft = NULL;
-    enum atl_code code = worker_node_begin_folder(node, "osd", "osd", &draft, err);
-    if (code == ATL_OK)
-        code = register_osd(node, atl_random_uuid(uuid), err);
-    if (code != ATL_OK)
-        return code;
-    code = format_disk(node, draft, uuid, err);
+    ATL_TRY(worker_node_begin_folder(node, "osd", "osd", &draft, err));
+    ATL_TRY(register_osd(node, atl_random_uuid(uuid), err));
+    enum atl_code code = format_disk(node, draft, uuid, err);
     if (code == ATL_OK)
         code = worker_node_commit_folder(node, draft, "osd", node->report->text, err);
     if (code == ATL_OK)

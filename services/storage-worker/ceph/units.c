@@ -98,8 +98,8 @@ static enum atl_code control_service(struct worker_node *node, const char *verb,
     const bool disables = strcmp(verb, "disable") == 0;
     const bool starts = !disables && strcmp(verb, "stop") != 0;
     if (starts && !is_supervised(node, service)) {
-        const enum atl_code code = write_script(node, kind, name, err);
-        return code != ATL_OK ? code : supervise(node, service, err);
+        ATL_TRY(write_script(node, kind, name, err));
+        return supervise(node, service, err);
     }
     if (is_supervised(node, service) &&
         (!starts || strcmp(verb, "restart") == 0)) /* it fails if it had to kill */

@@ -53,9 +53,7 @@ enum atl_code worker_disks_set_arc(struct worker_disks *disks, struct atl_error 
 {
     const uint64_t bytes = disks->job->arc_bytes;
     const char *text = NULL;
-    enum atl_code code = read_statistics(disks, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_statistics(disks, &text, err));
     if (bytes >= statistic(text, "\nmemory_all_bytes "))
         return atl_fail(err, ATL_E_INVALID, NULL, "max: the node does not have so much memory");
     if (bytes == 0 && unlink(OPTIONS) != 0 && errno != ENOENT)
@@ -66,9 +64,8 @@ enum atl_code worker_disks_set_arc(struct worker_disks *disks, struct atl_error 
     const uint64_t least = now < bytes ? now : bytes / 2;
     const char *options = atl_arena_format(
         disks->arena, "options zfs zfs_arc_min=%" PRIu64 " zfs_arc_max=%" PRIu64 "\n", least, bytes);
-    code = set_parameter(disks, PARAMETERS "/zfs_arc_min", least, err);
-    if (code == ATL_OK)
-        code = set_parameter(disks, PARAMETERS "/zfs_arc_max", bytes, err);
+    ATL_TRY(set_parameter(disks, PARAMETERS "/zfs_arc_min", least, err));
+    ATL_TRY(set_parameter(disks, PARAMETERS "/zfs_arc_max", bytes, err));
     const struct atl_fs_replace_options durable = {.mode = 0644, .sync = true, .sync_folder = true};
-    return code == ATL_OK ? atl_fs_replace(OPTIONS, options, strlen(options), &durable, err) : code;
+    return atl_fs_replace(OPTIONS, options, strlen(options), &durable, err);
 }

@@ -47,10 +47,8 @@ static enum atl_code make_partition(struct worker_disks *disks, const char *disk
                                     struct atl_error *err)
 {
     const bool ends_with_digit = strchr("0123456789", disk[strlen(disk) - 1]) != NULL;
-    const enum atl_code code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt",
-                                                "--new=1:0:0", "--typecode=1:8300", disk);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt", "--new=1:0:0",
+                             "--typecode=1:8300", disk));
     *ret_device = atl_arena_format(disks->arena, "%s%s1", disk, ends_with_digit ? "p" : "");
     struct atl_wait wait = atl_wait_begin(PARTITION_TIMEOUT, 100 * ATL_MS);
     do {
@@ -68,9 +66,8 @@ static enum atl_code mount_folder(struct worker_disks *disks, const char *device
 {
     worker_disks_settle(disks);
     if (has_systemd()) {
-        const enum atl_code code = WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload");
-        return code == ATL_OK ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "enable", "--now", unit)
-                              : code;
+        ATL_TRY(WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload"));
+        return WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "enable", "--now", unit);
     }
     pb_disk_report_set_warning(disks->report,
                                "systemd does not run, so nothing mounts the folder after a reboot");
@@ -79,14 +76,11 @@ static enum atl_code mount_folder(struct worker_disks *disks, const char *device
 
 static enum atl_code remove_unit(struct worker_disks *disks, const char *file, struct atl_error *err)
 {
-    const enum atl_code code = has_systemd() ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "disable",
-                                                                strrchr(file, '/') + 1)
-                                             : ATL_OK;
-    if (code == ATL_OK && unlink(file) != 0)
+    if (has_systemd())
+        ATL_TRY(WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "disable", strrchr(file, '/') + 1));
+    if (unlink(file) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
-    return code == ATL_OK && has_systemd()
-               ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload")
-               : code;
+    return has_systemd() ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload") : ATL_OK;
 }
 
 static enum atl_code make_folder(struct worker_disks *disks, const char *path, const char *file, bool is_xfs,
@@ -96,19 +90,17 @@ static enum atl_code make_folder(struct worker_disks *disks, const char *path, c
     const char *device = disk->devpath;
     const char *uuid = atl_random_uuid(atl_arena_alloc(disks->arena, ATL_UUID_SIZE));
     const char *unit = worker_mount_unit_write(disks->job->name, uuid, is_xfs ? "xfs" : "ext4", disks->arena);
-    enum atl_code code = disk->parent == NULL ? make_partition(disks, disk->devpath, &device, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = is_xfs
-                   ? WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-q", "-f", "-m",
-                                      atl_arena_format(disks->arena, "uuid=%s", uuid), device)
-                   : WORKER_DISKS_RUN(disks, err, "e2fsprogs", "mkfs.ext4", "-q", "-F", "-U", uuid, device);
-    if (code == ATL_OK)
-        code = atl_fs_replace(
-            file, unit, strlen(unit),
-            &(const struct atl_fs_replace_options){.mode = 0644, .sync = true, .sync_folder = true}, err);
-    if (code != ATL_OK)
-        return code;
-    code = mount_folder(disks, device, path, strrchr(file, '/') + 1, err);
+    if (disk->parent == NULL)
+        ATL_TRY(make_partition(disks, disk->devpath, &device, err));
+    if (is_xfs)
+        ATL_TRY(WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-q", "-f", "-m",
+                                 atl_arena_format(disks->arena, "uuid=%s", uuid), device));
+    else
+        ATL_TRY(WORKER_DISKS_RUN(disks, err, "e2fsprogs", "mkfs.ext4", "-q", "-F", "-U", uuid, device));
+    ATL_TRY(atl_fs_replace(
+        file, unit, strlen(unit),
+        &(const struct atl_fs_replace_options){.mode = 0644, .sync = true, .sync_folder = true}, err));
+    enum atl_code code = mount_folder(disks, device, path, strrchr(file, '/') + 1, err);
     if (code != ATL_OK)
         (void)!remove_unit(disks, file, NULL);
     return code;
@@ -129,12 +121,12 @@ enum atl_code worker_disks_create_folder(struct worker_disks *disks, struct atl_
     globfree(&found);
     if (has_files)
         return atl_fail(err, ATL_E_EXISTS, NULL, "name: the folder '%s' is not empty", path);
-    enum atl_code code = is_xfs ? WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-V") : ATL_OK;
-    if (code == ATL_OK)
-        code = worker_disks_claim(disks, err);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
-    code = make_folder(disks, path, file, is_xfs, err);
+    if (is_xfs)
+        ATL_TRY(WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-V"));
+    ATL_TRY(worker_disks_claim(disks, err));
+    if (disks->job->only_checks)
+        return ATL_OK;
+    enum atl_code code = make_folder(disks, path, file, is_xfs, err);
     if (code != ATL_OK) /* the disk was empty */
         (void)!worker_disks_wipe_noted(disks, NULL);
     return code;
@@ -204,11 +196,8 @@ enum atl_code worker_disks_remove_folder(struct worker_disks *disks, struct atl_
     if (code != ATL_OK || disks->job->only_checks)
         return code;
     if (worker_find_mount(disks->call, folder->path) != NULL)
-        code = unmount_folder(disks, folder->path, err);
-    if (code == ATL_OK)
-        code = remove_unit(disks, folder->unitfile, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(unmount_folder(disks, folder->path, err));
+    ATL_TRY(remove_unit(disks, folder->unitfile, err));
     (void)rmdir(folder->path); /* it stays if it has files of its own */
     return worker_disks_wipe_noted(disks, err);
 }

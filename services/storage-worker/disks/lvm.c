@@ -41,14 +41,14 @@ enum atl_code worker_disks_thin_pools(struct worker_disks *disks, struct atl_err
 static enum atl_code find_group(struct worker_disks *disks, const char *name,
                                 const Atoll__Disk__V1__Group **ret_group, struct atl_error *err)
 {
-    const enum atl_code code = disks->groups == NULL ? worker_disks_groups(disks, err) : ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < disks->groups->n_children; i++) {
+    if (disks->groups == NULL)
+        ATL_TRY(worker_disks_groups(disks, err));
+    for (size_t i = 0; i < disks->groups->n_children; i++) {
         *ret_group = disks->groups->children[i];
         if (strcmp((*ret_group)->name, name) == 0)
             return ATL_OK;
     }
-    return code != ATL_OK ? code
-                          : atl_fail(err, ATL_E_ABSENT, NULL, "this node has no volume group '%s'", name);
+    return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no volume group '%s'", name);
 }
 
 /* LVM refuses a disk with a partition table, even an empty one. */
@@ -56,12 +56,13 @@ enum atl_code worker_disks_create_group(struct worker_disks *disks, struct atl_e
 {
     const Atoll__Disk__V1__Group *group = NULL;
     const char *name = disks->job->name;
-    enum atl_code code = worker_disks_claim(disks, err);
-    if (code == ATL_OK && find_group(disks, name, &group, NULL) == ATL_OK)
+    ATL_TRY(worker_disks_claim(disks, err));
+    if (find_group(disks, name, &group, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, NULL, "name: volume group '%s' already exists", name);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
-    code = WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", disks->job->devices[0]);
+    if (disks->job->only_checks)
+        return ATL_OK;
+    enum atl_code code =
+        WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", disks->job->devices[0]);
     worker_disks_settle(disks);
     return code == ATL_OK ? WORKER_LVM(disks->call, err, "vgcreate", name, disks->job->devices[0]) : code;
 }
@@ -70,15 +71,15 @@ enum atl_code worker_disks_create_group(struct worker_disks *disks, struct atl_e
 enum atl_code worker_disks_create_thin_pool(struct worker_disks *disks, struct atl_error *err)
 {
     const char *name = disks->job->name;
-    enum atl_code code = worker_disks_create_group(disks, err);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
+    ATL_TRY(worker_disks_create_group(disks, err));
+    if (disks->job->only_checks)
+        return ATL_OK;
     uint64_t mib = (disks->report->disks[0]->size / 100) >> 20;
     mib = mib < METADATA_MIN_MIB ? METADATA_MIN_MIB : mib;
     const char *size =
         atl_arena_format(disks->arena, "%" PRIu64 "m", mib < METADATA_MAX_MIB ? mib : METADATA_MAX_MIB);
-    code = WORKER_LVM(disks->call, err, "lvcreate", "--yes", "--type=thin-pool", "--extents=99%FREE",
-                      "--poolmetadatasize", size, "--name", name, name);
+    enum atl_code code = WORKER_LVM(disks->call, err, "lvcreate", "--yes", "--type=thin-pool",
+                                    "--extents=99%FREE", "--poolmetadatasize", size, "--name", name, name);
     if (code != ATL_OK && WORKER_LVM(disks->call, NULL, "vgremove", "--force", name) == ATL_OK)
         (void)!WORKER_LVM(disks->call, NULL, "pvremove", disks->job->devices[0]);
     return code;
@@ -89,11 +90,10 @@ static enum atl_code check_removal(struct worker_disks *disks, const char *name,
                                    struct atl_error *err)
 {
     const Atoll__Disk__V1__Group *group = NULL;
-    enum atl_code code = worker_disks_survey(disks, err);
-    if (code == ATL_OK)
-        code = find_group(disks, name, &group, err);
-    if (code != ATL_OK || group == NULL)
-        return code;
+    ATL_TRY(worker_disks_survey(disks, err));
+    ATL_TRY(find_group(disks, name, &group, err));
+    if (group == NULL)
+        return ATL_OK;
     if (group->lvcount > own)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "volume group '%s' still has %" PRIu64 " volumes; remove them first", name,
@@ -105,14 +105,14 @@ static enum atl_code check_removal(struct worker_disks *disks, const char *name,
 
 static enum atl_code remove_group(struct worker_disks *disks, const char *name, struct atl_error *err)
 {
-    const enum atl_code code = WORKER_LVM(disks->call, err, "vgremove", name);
-    return code == ATL_OK ? worker_disks_wipe_noted(disks, err) : code;
+    ATL_TRY(WORKER_LVM(disks->call, err, "vgremove", name));
+    return worker_disks_wipe_noted(disks, err);
 }
 
 enum atl_code worker_disks_remove_group(struct worker_disks *disks, struct atl_error *err)
 {
-    const enum atl_code code = check_removal(disks, disks->job->name, 0, err);
-    return code != ATL_OK || disks->job->only_checks ? code : remove_group(disks, disks->job->name, err);
+    ATL_TRY(check_removal(disks, disks->job->name, 0, err));
+    return disks->job->only_checks ? ATL_OK : remove_group(disks, disks->job->name, err);
 }
 
 enum atl_code worker_disks_remove_thin_pool(struct worker_disks *disks, struct atl_error *err)
@@ -133,10 +133,11 @@ enum atl_code worker_disks_remove_thin_pool(struct worker_disks *disks, struct a
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "thin pool '%s' still has %" PRIu64 " volumes; remove them first", pool->lv,
                         pool->volumes);
-    code = job->wipes ? check_removal(disks, pool->vg, 1, err) : ATL_OK;
-    if (code != ATL_OK || job->only_checks)
-        return code;
-    code = WORKER_LVM(disks->call, err, "lvremove", "--yes",
-                      atl_arena_format(disks->arena, "%s/%s", pool->vg, pool->lv));
-    return code == ATL_OK && job->wipes ? remove_group(disks, pool->vg, err) : code;
+    if (job->wipes)
+        ATL_TRY(check_removal(disks, pool->vg, 1, err));
+    if (job->only_checks)
+        return ATL_OK;
+    ATL_TRY(WORKER_LVM(disks->call, err, "lvremove", "--yes",
+                       atl_arena_format(disks->arena, "%s/%s", pool->vg, pool->lv)));
+    return job->wipes ? remove_group(disks, pool->vg, err) : ATL_OK;
 }

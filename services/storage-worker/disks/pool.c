@@ -126,10 +126,8 @@ enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_er
 
 enum atl_code worker_disks_extend(struct worker_disks *disks, struct atl_error *err)
 {
-    const enum atl_code code = worker_disks_pool(disks, err);
-    return code == ATL_OK
-               ? run_with_devices(disks, (const char *[]){"zpool", "add", disks->job->name, NULL}, err)
-               : code;
+    ATL_TRY(worker_disks_pool(disks, err));
+    return run_with_devices(disks, (const char *[]){"zpool", "add", disks->job->name, NULL}, err);
 }
 
 static enum atl_code check_expansion(struct worker_disks *disks, struct atl_error *err)
@@ -150,9 +148,7 @@ static enum atl_code check_expansion(struct worker_disks *disks, struct atl_erro
 static enum atl_code change_member(struct worker_disks *disks, const char *command, struct atl_error *err)
 {
     const char *name = disks->job->member != NULL ? disks->job->member : "";
-    enum atl_code code = worker_disks_pool(disks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_disks_pool(disks, err));
     const Atoll__Disk__V1__PoolStatus *pool = disks->report->pool;
     size_t at = 0;
     while (at < pool->n_members &&
@@ -164,13 +160,12 @@ static enum atl_code change_member(struct worker_disks *disks, const char *comma
     if (!pool->members[at]->leaf && !attaches)
         return atl_fail(err, ATL_E_INVALID, NULL, "member: '%s' is a group; give one of its disks", name);
     if (attaches && strncmp(name, "raidz", strlen("raidz")) == 0)
-        code = check_expansion(disks, err);
+        ATL_TRY(check_expansion(disks, err));
     else if (!pool->members[at]->leaf) /* zpool names a mirror by one of its disks */
         name = pool->members[at + 1]->name;
-    if (code == ATL_OK)
-        code = worker_disks_claim(disks, err);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
+    ATL_TRY(worker_disks_claim(disks, err));
+    if (disks->job->only_checks)
+        return ATL_OK;
     return run_on_claimed(
         disks, (const char *const[]){"zpool", command, disks->job->name, name, disks->job->devices[0], NULL},
         err);
@@ -218,19 +213,17 @@ static enum atl_code check_mount_points(struct worker_disks *disks, struct atl_e
 
 enum atl_code worker_disks_remove_pool(struct worker_disks *disks, struct atl_error *err)
 {
-    enum atl_code code = read_status(disks, "-pPL", err);
-    if (code == ATL_OK)
-        code = check_mount_points(disks, err);
-    if (code == ATL_OK)
-        code = worker_disks_survey(disks, err);
-    for (size_t i = 0; code == ATL_OK && i < disks->report->pool->n_members; i++)
+    ATL_TRY(read_status(disks, "-pPL", err));
+    ATL_TRY(check_mount_points(disks, err));
+    ATL_TRY(worker_disks_survey(disks, err));
+    for (size_t i = 0; i < disks->report->pool->n_members; i++)
         worker_disks_note(disks, disks->report->pool->members[i]->name, 2);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
+    if (disks->job->only_checks)
+        return ATL_OK;
     const struct worker_tool tool = {.argv =
                                          (const char *const[]){"zpool", "destroy", disks->job->name, NULL},
                                      .package = PACKAGE,
                                      .names_cause_first = true};
-    code = worker_run(disks->call, &tool, NULL, err);
-    return code == ATL_OK ? worker_disks_wipe_noted(disks, err) : code;
+    ATL_TRY(worker_run(disks->call, &tool, NULL, err));
+    return worker_disks_wipe_noted(disks, err);
 }

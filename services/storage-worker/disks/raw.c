@@ -53,9 +53,7 @@ static enum atl_code check_signatures(struct worker_disks *disks, const Atoll__D
     const char *const wipefs[] = {"wipefs", "--noheadings", "--output=TYPE", disk->devpath, NULL};
     struct worker_tool tool = {.argv = wipefs, .package = "util-linux", .timeout = PROBE_TIMEOUT};
     char *report = NULL;
-    const enum atl_code code = worker_run(disks->call, &tool, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_run(disks->call, &tool, &report, err));
     bool has_table = false;
     for (char *type = NULL; worker_next_row(&report, &type, 1);) {
         const bool is_table =
@@ -89,27 +87,25 @@ static enum atl_code find_disk(struct worker_disks *disks, size_t index, bool ne
 
 enum atl_code worker_disks_claim(struct worker_disks *disks, struct atl_error *err)
 {
-    enum atl_code code = worker_disks_survey(disks, err);
-    for (size_t i = 0; code == ATL_OK && i < disks->job->n_devices; i++) {
-        code = find_disk(disks, i, true, err);
-        if (code == ATL_OK)
-            code = check_unclaimed(disks->report->disks[i], err);
-        if (code == ATL_OK)
-            code = check_signatures(disks, disks->report->disks[i], err);
+    ATL_TRY(worker_disks_survey(disks, err));
+    for (size_t i = 0; i < disks->job->n_devices; i++) {
+        ATL_TRY(find_disk(disks, i, true, err));
+        ATL_TRY(check_unclaimed(disks->report->disks[i], err));
+        ATL_TRY(check_signatures(disks, disks->report->disks[i], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code worker_disks_initialize(struct worker_disks *disks, struct atl_error *err)
 {
     const char *uuid = disks->job->uuid != NULL ? disks->job->uuid : "R"; /* a random one */
-    enum atl_code code = worker_disks_claim(disks, err);
-    if (code == ATL_OK && disks->report->disks[0]->parent != NULL)
+    ATL_TRY(worker_disks_claim(disks, err));
+    if (disks->report->disks[0]->parent != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "disk: '%s' is a partition", disks->job->devices[0]);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
-    code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt", "--disk-guid", uuid,
-                            disks->job->devices[0]);
+    if (disks->job->only_checks)
+        return ATL_OK;
+    enum atl_code code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt",
+                                          "--disk-guid", uuid, disks->job->devices[0]);
     worker_disks_settle(disks);
     return code;
 }
@@ -138,14 +134,14 @@ static enum atl_code zero_edges(struct worker_disks *disks, const Atoll__Disk__V
 static enum atl_code deactivate_groups(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
                                        struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && disks->groups != NULL && i < disks->groups->n_children; i++) {
+    for (size_t i = 0; disks->groups != NULL && i < disks->groups->n_children; i++) {
         const Atoll__Disk__V1__Group *group = disks->groups->children[i];
         const char *device = group->children[0]->name;
         if (group->lvcount > 0 && worker_disk_covers(disk, worker_disks_at(disks, device)))
-            code = WORKER_LVM(disks->call, err, "vgchange", "--activate=n", "--devices", device, group->name);
+            ATL_TRY(
+                WORKER_LVM(disks->call, err, "vgchange", "--activate=n", "--devices", device, group->name));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The partitions come first, or a new one at the same place would have the old content. */
@@ -172,10 +168,9 @@ static enum atl_code wipe_disk(struct worker_disks *disks, const Atoll__Disk__V1
 
 enum atl_code worker_disks_wipe(struct worker_disks *disks, struct atl_error *err)
 {
-    enum atl_code code = worker_disks_survey(disks, err);
-    if (code == ATL_OK)
-        code = find_disk(disks, 0, false, err);
-    return code != ATL_OK || disks->job->only_checks ? code : wipe_disk(disks, disks->report->disks[0], err);
+    ATL_TRY(worker_disks_survey(disks, err));
+    ATL_TRY(find_disk(disks, 0, false, err));
+    return disks->job->only_checks ? ATL_OK : wipe_disk(disks, disks->report->disks[0], err);
 }
 
 void worker_disks_note(struct worker_disks *disks, const char *path, size_t partitions)
@@ -207,12 +202,13 @@ enum atl_code worker_disks_wipe_noted(struct worker_disks *disks, struct atl_err
         return ATL_OK;
     worker_disks_settle(disks);
     disks->groups = NULL;
-    enum atl_code code = worker_disks_survey(disks, err);
-    for (size_t i = 0; code == ATL_OK && i < disks->report->n_disks; i++) {
+    ATL_TRY(worker_disks_survey(disks, err));
+    for (size_t i = 0; i < disks->report->n_disks; i++) {
         const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, worker_disk_path(disks->report->disks[i]));
-        code = disk != NULL ? worker_disk_check(disk, false, err) : ATL_OK;
-        if (code == ATL_OK && disk != NULL)
-            code = wipe_disk(disks, disk, err);
+        if (disk != NULL)
+            ATL_TRY(worker_disk_check(disk, false, err));
+        if (disk != NULL)
+            ATL_TRY(wipe_disk(disks, disk, err));
     }
-    return code;
+    return ATL_OK;
 }

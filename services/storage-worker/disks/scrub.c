@@ -47,24 +47,24 @@ enum atl_code worker_disks_schedule(struct worker_disks *disks, struct atl_error
     static const char *const properties[] = {SCHEDULE, SINCE, DEBIAN};
     static const char disabled[] = DEBIAN "=disable";
     const char *name = disks->job->name;
-    enum atl_code code = worker_disks_pool(disks, err);
-    if (code == ATL_OK && disks->job->schedule != NULL)
+    ATL_TRY(worker_disks_pool(disks, err));
+    if (disks->job->schedule != NULL)
         return ZFS(disks, err, "zfs", "set",
                    atl_arena_format(disks->arena, SCHEDULE "=%s", disks->job->schedule), since_now(disks),
                    disabled, name);
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(properties); i++)
-        code = ZFS(disks, err, "zfs", "inherit", properties[i], name);
-    return code;
+    for (size_t i = 0; i < ATL_COUNT(properties); i++)
+        ATL_TRY(ZFS(disks, err, "zfs", "inherit", properties[i], name));
+    return ATL_OK;
 }
 
 enum atl_code worker_disks_scrub(struct worker_disks *disks, struct atl_error *err)
 {
-    const enum atl_code code = worker_disks_pool(disks, err);
-    if (code == ATL_OK && disks->report->pool->has_progress)
+    ATL_TRY(worker_disks_pool(disks, err));
+    if (disks->report->pool->has_progress)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "a scrub or resilver of pool '%s' is already running",
                         disks->job->name);
-    if (code != ATL_OK || disks->job->only_checks)
-        return code;
+    if (disks->job->only_checks)
+        return ATL_OK;
     return WORKER_DISKS_RUN(disks, err, "zfsutils-linux", "zpool", "scrub", disks->job->name);
 }
 

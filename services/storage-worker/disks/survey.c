@@ -117,21 +117,17 @@ enum atl_code worker_disks_survey(struct worker_disks *disks, struct atl_error *
     struct worker_disk_facts facts = {.storage_groups = disks->job->groups,
                                       .storage_group_count = disks->job->n_groups};
     char *report = NULL;
-    enum atl_code code = worker_run(
+    ATL_TRY(worker_run(
         disks->call,
         &(const struct worker_tool){.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT}, &report,
-        err);
-    if (code == ATL_OK)
-        code = worker_disks_groups(disks, err);
-    if (code == ATL_OK)
-        code = read_users(disks, &facts.users, err);
-    if (code != ATL_OK)
-        return code;
+        err));
+    ATL_TRY(worker_disks_groups(disks, err));
+    ATL_TRY(read_users(disks, &facts.users, err));
     facts.lsblk = report;
     facts.groups = disks->groups;
     read_links(disks, &facts.links);
     read_trial_disks(disks, &facts.trial_disks);
-    code = worker_disks_read(&facts, disks->arena, &disks->all, err);
+    enum atl_code code = worker_disks_read(&facts, disks->arena, &disks->all, err);
     if (access("/run/udev/control", F_OK) != 0)
         probe_all(disks);
     return code != ATL_OK ? code : worker_disks_mark_osds(disks, err);
@@ -177,9 +173,7 @@ enum atl_code worker_disks_list(struct worker_disks *disks, struct atl_error *er
 
 enum atl_code worker_disks_smart(struct worker_disks *disks, struct atl_error *err)
 {
-    const enum atl_code code = worker_disks_survey(disks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_disks_survey(disks, err));
     const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, disks->job->devices[0]);
     if (disk == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a disk of this node", disks->job->devices[0]);

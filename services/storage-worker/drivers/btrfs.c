@@ -156,9 +156,7 @@ static enum atl_code btrfs_status(struct worker_call *call, struct atl_error *er
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     struct statfs fs = {0};
-    const enum atl_code code = open_root(call, &root, &fs, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_root(call, &root, &fs, err));
     Atoll__Storage__V1__WorkerStatus *status = call->out->status = pb_storage_worker_status_new(call->arena);
     const uint64_t block = (uint64_t)fs.f_bsize;
     pb_storage_worker_status_set_total_bytes(status, fs.f_blocks * block);
@@ -210,9 +208,7 @@ static void list_guest(struct worker_call *call, int images, const char *owner)
 static enum atl_code btrfs_list(struct worker_call *call, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
-    const enum atl_code code = open_root(call, &root, &(struct statfs){0}, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_root(call, &root, &(struct statfs){0}, err));
     ATL_CLOSE_AT_EXIT int images = open_folder(root, "images", false);
     for (char **owner = read_entries(call, images); *owner != NULL; owner++)
         if (call->in->vmid == 0 || call->in->vmid == strtoul(*owner, NULL, 10))
@@ -264,9 +260,7 @@ static char **read_snapshots(const struct place *place)
 static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     Atoll__Storage__V1__WorkerVolume *volume = add_volume(&place);
     volume->snapshots = read_snapshots(&place);
     while (volume->snapshots[volume->n_snapshots] != NULL)
@@ -277,9 +271,7 @@ static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *e
 static enum atl_code btrfs_activate(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     call->out->path = data_path_of(&place, call->in->snapshot);
     return access(call->out->path, F_OK) == 0
                ? ATL_OK
@@ -314,16 +306,14 @@ static bool set_size(const struct place *place, bool is_new)
 static enum atl_code btrfs_create(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, true, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, true, &place, err));
     if (!worker_btrfs_create(place.folder, place.volume.name))
         return fail_change("create", call->in->volume, err);
     place.fd = worker_btrfs_open(place.folder, place.volume.name);
     if (place.fd >= 0 && fchmod(place.fd, 0755) == 0 && set_size(&place, true) &&
         worker_btrfs_commit(place.folder))
         return ATL_OK;
-    code = fail_change("create", call->in->volume, err);
+    enum atl_code code = fail_change("create", call->in->volume, err);
     (void)worker_btrfs_delete(place.folder, place.volume.name);
     return code;
 }
@@ -331,9 +321,7 @@ static enum atl_code btrfs_create(struct worker_call *call, struct atl_error *er
 static enum atl_code btrfs_resize(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     return set_size(&place, false) && worker_btrfs_commit(place.folder)
                ? ATL_OK
                : fail_change("grow", call->in->volume, err);
@@ -351,9 +339,7 @@ static bool fit_quota(const struct worker_call *call, int folder, uint64_t quota
 static enum atl_code btrfs_limit(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     return fit_quota(call, place.fd, call->in->size_bytes) && worker_btrfs_commit(place.folder)
                ? ATL_OK
                : fail_change("limit", call->in->volume, err);
@@ -431,11 +417,8 @@ static enum atl_code btrfs_rename(struct worker_call *call, struct atl_error *er
 {
     PLACE_AT_EXIT struct place from = NO_PLACE;
     PLACE_AT_EXIT struct place to = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, true, &from, err);
-    if (code == ATL_OK)
-        code = open_place(call, call->in->to, true, &to, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, true, &from, err));
+    ATL_TRY(open_place(call, call->in->to, true, &to, err));
     char **names = read_snapshots(&from);
     const bool continues = from.fd < 0 && to.fd >= 0 && names[0] != NULL;
     bool is_done = continues ||
@@ -449,9 +432,8 @@ static enum atl_code btrfs_rename(struct worker_call *call, struct atl_error *er
 static enum atl_code btrfs_protect(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    return code != ATL_OK || worker_btrfs_protect(place.fd) ? code
-                                                            : fail_change("protect", call->in->volume, err);
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
+    return worker_btrfs_protect(place.fd) ? ATL_OK : fail_change("protect", call->in->volume, err);
 }
 
 /* Returns 0 if the volume is missing. */
@@ -474,11 +456,8 @@ static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err
 {
     PLACE_AT_EXIT struct place base = NO_PLACE;
     PLACE_AT_EXIT struct place clone = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, false, &base, err);
-    if (code == ATL_OK)
-        code = open_place(call, call->in->to, true, &clone, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &base, err));
+    ATL_TRY(open_place(call, call->in->to, true, &clone, err));
     struct worker_btrfs_info info = {0};
     (void)worker_btrfs_describe(call, base.fd, &info); /* derive() reports a missing volume */
     if (derive(base.fd, &clone, clone.volume.name,
@@ -492,25 +471,19 @@ static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err
 static enum atl_code btrfs_snapshot(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     const char *name = entry_of(&place, call->in->snapshot);
-    code = delete_entry(&place, name, err);
-    return code != ATL_OK || worker_btrfs_snapshot(place.fd, place.folder, name, true)
-               ? code
-               : fail_change("create", name, err);
+    ATL_TRY(delete_entry(&place, name, err));
+    return worker_btrfs_snapshot(place.fd, place.folder, name, true) ? ATL_OK
+                                                                     : fail_change("create", name, err);
 }
 
 static enum atl_code btrfs_delete_snapshot(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code == ATL_OK)
-        code = delete_entry(&place, entry_of(&place, call->in->snapshot), err);
-    return code != ATL_OK || worker_btrfs_commit(place.folder)
-               ? code
-               : fail_change("delete", call->in->snapshot, err);
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
+    ATL_TRY(delete_entry(&place, entry_of(&place, call->in->snapshot), err));
+    return worker_btrfs_commit(place.folder) ? ATL_OK : fail_change("delete", call->in->snapshot, err);
 }
 
 /* Replaces the volume in one step by a copy of the request's snapshot. */
@@ -521,25 +494,20 @@ static enum atl_code restore(const struct place *place, uint64_t quota_bytes, st
     ATL_CLOSE_AT_EXIT int snapshot = worker_btrfs_open(place->folder, name);
     if (snapshot < 0)
         return fail_change("open", name, err);
-    enum atl_code code = wait_until_closed(place, err);
-    if (code == ATL_OK)
-        code = delete_entry(place, next, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(wait_until_closed(place, err));
+    ATL_TRY(delete_entry(place, next, err));
     if (!derive(snapshot, place, next, quota_bytes) ||
         renameat2(place->folder, next, place->folder, place->volume.name,
                   place->fd >= 0 ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
         return fail_change("restore", name, err);
-    code = delete_entry(place, next, err);
-    return code != ATL_OK || worker_btrfs_commit(place->folder) ? code : fail_change("restore", name, err);
+    ATL_TRY(delete_entry(place, next, err));
+    return worker_btrfs_commit(place->folder) ? ATL_OK : fail_change("restore", name, err);
 }
 
 static enum atl_code btrfs_rollback(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    const enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     const uint64_t quota_bytes = quota_of(&place);
     const uint64_t wanted_bytes = call->in->size_bytes;
     return restore(&place, wanted_bytes != 0 && wanted_bytes < quota_bytes ? wanted_bytes : quota_bytes, err);
@@ -567,18 +535,14 @@ static enum atl_code btrfs_send(struct worker_call *call, struct atl_error *err)
     PLACE_AT_EXIT struct place place = NO_PLACE;
     const char *since = call->in->since;
     const char *last = call->in->snapshot;
-    enum atl_code code = open_place(call, call->in->volume, false, &place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
     if (faccessat(place.folder, entry_of(&place, last), F_OK, 0) != 0)
         return fail_change("open", entry_of(&place, last), err);
     for (char **name = read_snapshots(&place);
          call->in->with_snapshots && *name != NULL && strcmp(*name, last) != 0; name++) {
         if (strncmp(*name, "__", 2) == 0)
             continue;
-        code = send_snapshot(&place, *name, since, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(send_snapshot(&place, *name, since, err));
         since = *name;
     }
     return send_snapshot(&place, last, since, err);
@@ -608,11 +572,9 @@ static enum atl_code keep_imported(const struct place *place, int inbox, char **
     for (; *entries != NULL; entries++) {
         name = strchr(*entries, '@') != NULL ? strchr(*entries, '@') + 1
                                              : atl_arena_strdup(place->call->arena, "__import__");
-        const enum atl_code code = worker_name_ok(name) ? keep_arrival(place, inbox, *entries, name, err)
-                                                        : atl_fail(err, ATL_E_INVALID, NULL,
-                                                                   "'%s' is not a valid snapshot name", name);
-        if (code != ATL_OK)
-            return code;
+        if (!worker_name_ok(name))
+            return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid snapshot name", name);
+        ATL_TRY(keep_arrival(place, inbox, *entries, name, err));
     }
     if (in->snapshot != NULL ? strcmp(name, in->snapshot) != 0 : strncmp(name, "__", 2) != 0)
         return atl_fail(err, ATL_E_INVALID, NULL,
@@ -650,14 +612,11 @@ static enum atl_code receive_snapshots(const struct place *place, struct atl_err
 static enum atl_code btrfs_receive(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
-    enum atl_code code = open_place(call, call->in->volume, call->in->since == NULL, &place, err);
-    if (code == ATL_OK && call->in->since == NULL && place.fd >= 0)
+    ATL_TRY(open_place(call, call->in->volume, call->in->since == NULL, &place, err));
+    if (call->in->since == NULL && place.fd >= 0)
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' already exists", call->in->volume);
-    if (code == ATL_OK)
-        code = remove_inbox(&place, err);
-    if (code != ATL_OK)
-        return code;
-    code = receive_snapshots(&place, err);
+    ATL_TRY(remove_inbox(&place, err));
+    enum atl_code code = receive_snapshots(&place, err);
     const enum atl_code removed = remove_inbox(&place, code == ATL_OK ? err : NULL);
     if (code != ATL_OK || removed != ATL_OK)
         return code != ATL_OK ? code : removed;

@@ -137,10 +137,9 @@ enum atl_code worker_scan(struct worker_call *call, const struct worker_tool *to
                           enum worker_listing listing, struct atl_error *err)
 {
     char *output = NULL;
-    const enum atl_code code = worker_run(call, tool, &output, err);
-    if (code == ATL_OK)
-        worker_findings_read(listing, output, call->arena, call->out);
-    return code;
+    ATL_TRY(worker_run(call, tool, &output, err));
+    worker_findings_read(listing, output, call->arena, call->out);
+    return ATL_OK;
 }
 
 /* --- files --- */

@@ -138,11 +138,8 @@ enum atl_code worker_ceph_log_in(struct worker_ceph *ceph, struct atl_error *err
 enum atl_code worker_ceph_connect(struct worker_call *call, struct worker_ceph *ret_ceph,
                                   struct atl_error *err)
 {
-    enum atl_code code = worker_ceph_describe(call, ret_ceph, err);
-    if (code == ATL_OK)
-        code = worker_ceph_log_in(ret_ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_describe(call, ret_ceph, err));
+    ATL_TRY(worker_ceph_log_in(ret_ceph, err));
     const int result = RADOS(ioctx_create)(ret_ceph->cluster, ret_ceph->pool, &ret_ceph->io);
     if (result != 0)
         return atl_fail(err, ATL_E_IO, "pool", "cannot open the Ceph pool '%s': %s", ret_ceph->pool,
@@ -157,11 +154,8 @@ enum atl_code worker_ceph_identify(struct worker_call *call, struct atl_error *e
 {
     struct worker_ceph ceph;
     char fsid[64] = "";
-    enum atl_code code = worker_ceph_describe(call, &ceph, err);
-    if (code == ATL_OK)
-        code = worker_ceph_log_in(&ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_describe(call, &ceph, err));
+    ATL_TRY(worker_ceph_log_in(&ceph, err));
     const int result = RADOS(cluster_fsid)(ceph.cluster, fsid, sizeof fsid);
     if (result < 0)
         return worker_ceph_fail(&ceph, result, err);

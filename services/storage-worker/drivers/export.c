@@ -83,11 +83,8 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
     struct atl_arena *arena = call->arena;
     const char *key_file = NULL;
     worker_export_make_folder(call);
-    enum atl_code code = atl_fs_replace(path, "", 0, NULL, err);
-    if (code == ATL_OK)
-        code = worker_write_secret(call, "key", export->key != NULL ? export->key : "", &key_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_replace(path, "", 0, NULL, err));
+    ATL_TRY(worker_write_secret(call, "key", export->key != NULL ? export->key : "", &key_file, err));
     const char *fuse = atl_arena_format(
         arena, "type=fuse,id=export,node-name=image,allow-other=on,writable=%s,mountpoint=%s",
         is_read_only(call, export) ? "off" : "on", path);
@@ -109,7 +106,7 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
         NULL};
     const struct worker_tool tool = {
         .argv = argv, .package = "qemu-system-common", .timeout = EXPORT_TIMEOUT, .passed = export->socket};
-    code = worker_run(call, &tool, NULL, err);
+    enum atl_code code = worker_run(call, &tool, NULL, err);
     if (code != ATL_OK)
         (void)unlink(path);
     return code;
@@ -231,8 +228,8 @@ enum atl_code worker_export_start(struct worker_call *call, const struct worker_
         (uint64_t)st.st_size == export->size_bytes &&
         ((st.st_mode & S_IWUSR) != 0 || call->in->read_only || call->in->only_reads))
         return ATL_OK;
-    const enum atl_code code = stop_export(call, path, err);
-    return code == ATL_OK ? start_export(call, options, export, path, err) : code;
+    ATL_TRY(stop_export(call, path, err));
+    return start_export(call, options, export, path, err);
 }
 
 enum atl_code worker_export_stop(struct worker_call *call, struct atl_error *err)

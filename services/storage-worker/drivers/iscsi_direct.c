@@ -62,14 +62,11 @@ static enum atl_code log_in(struct worker_call *call, const char *target, struct
                             struct atl_error *err)
 {
     struct worker_portal portal = {0};
-    enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
-    if (code == ATL_OK && dlopen(LIBISCSI, RTLD_LAZY) == NULL)
+    ATL_TRY(worker_iscsi_read_portal(call, &portal, err));
+    if (dlopen(LIBISCSI, RTLD_LAZY) == NULL)
         return atl_fail(err, ATL_E_IO, NULL,
                         "this node lacks libiscsi; install the Debian package qemu-block-extra");
-    if (code == ATL_OK)
-        code = worker_probe_port(portal.host, portal.port, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_probe_port(portal.host, portal.port, err));
     const char *initiator = worker_iscsi_initiator(call);
     struct iscsi_context *iscsi = *session = ISCSI(create_context)(initiator);
     atl_assert(iscsi != NULL);
@@ -95,18 +92,15 @@ static enum atl_code scan_with_iscsiadm(struct worker_call *call, struct atl_err
 {
     struct worker_portal portal = {0};
     char *output = NULL;
-    enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
-    if (code == ATL_OK)
-        code = worker_probe_port(portal.host, portal.port, err);
+    ATL_TRY(worker_iscsi_read_portal(call, &portal, err));
+    ATL_TRY(worker_probe_port(portal.host, portal.port, err));
     const char *const argv[] = {"iscsiadm", "--mode=discovery", "--type=sendtargets",
                                 "--portal", portal.text,        "--op=nonpersistent",
                                 NULL};
     const struct worker_tool tool = {.argv = argv, .package = "open-iscsi", .timeout = 20 * ATL_SECOND};
-    if (code == ATL_OK)
-        code = worker_run(call, &tool, &output, err);
-    if (code == ATL_OK)
-        worker_targets_read(output, call->arena, call->out);
-    return code;
+    ATL_TRY(worker_run(call, &tool, &output, err));
+    worker_targets_read(output, call->arena, call->out);
+    return ATL_OK;
 }
 
 enum atl_code worker_iscsi_scan(struct worker_call *call, struct atl_error *err)
@@ -115,9 +109,7 @@ enum atl_code worker_iscsi_scan(struct worker_call *call, struct atl_error *err)
     size_t capacity = 0;
     if (dlopen(LIBISCSI, RTLD_LAZY) == NULL)
         return scan_with_iscsiadm(call, err);
-    const enum atl_code code = log_in(call, NULL, &session, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(log_in(call, NULL, &session, err));
     for (const struct iscsi_discovery_address *target = ISCSI(discovery_sync)(session); target != NULL;
          target = target->next)
         for (const struct iscsi_target_portal *portal = target->portals; portal != NULL;
@@ -172,11 +164,10 @@ enum atl_code worker_iscsi_check_serial(struct worker_call *call, unsigned int l
 {
     ATL_CLEANUP(log_out) struct iscsi_context *session = NULL;
     struct answer answer = {0};
-    enum atl_code code = log_in(call, call->settings->target, &session, err);
-    if (code == ATL_OK)
-        code = read_answer(call, session, READ_SERIAL, (int)lun, &answer, err);
-    if (code != ATL_OK || worker_serial_is(answer.data, answer.size, serial))
-        return code;
+    ATL_TRY(log_in(call, call->settings->target, &session, err));
+    ATL_TRY(read_answer(call, session, READ_SERIAL, (int)lun, &answer, err));
+    if (worker_serial_is(answer.data, answer.size, serial))
+        return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL,
                     "LUN %u at the portal is not '%s': its serial is not %s; check lio_tpg and the ACL of %s",
                     lun, call->in->volume, serial, worker_iscsi_initiator(call));
@@ -195,10 +186,10 @@ static enum atl_code add_lun(struct worker_call *call, struct iscsi_context *ses
                              struct atl_error *err)
 {
     struct answer answer = {0};
-    enum atl_code code = read_answer(call, session, INQUIRY, lun, &answer, err);
-    if (code != ATL_OK || answer.data == NULL || answer.data[0] != 0)
-        return code;
-    code = read_answer(call, session, READ_CAPACITY, lun, &answer, err);
+    ATL_TRY(read_answer(call, session, INQUIRY, lun, &answer, err));
+    if (answer.data == NULL || answer.data[0] != 0)
+        return ATL_OK;
+    enum atl_code code = read_answer(call, session, READ_CAPACITY, lun, &answer, err);
     const uint64_t size_bytes = code == ATL_OK ? worker_capacity_read(answer.data, answer.size) : 0;
     if (size_bytes > 0)
         worker_add_volume(call, atl_arena_format(call->arena, "lun%u", lun), size_bytes)->path =
@@ -233,12 +224,12 @@ static enum atl_code inspect_lun(struct worker_call *call, struct atl_error *err
 {
     ATL_CLEANUP(log_out) struct iscsi_context *session = NULL;
     const int lun = read_lun_number(call);
-    enum atl_code code = log_in(call, call->settings->target, &session, err);
-    if (code == ATL_OK && lun >= 0)
-        code = add_lun(call, session, (uint16_t)lun, err);
-    if (code == ATL_OK && call->out->n_volumes == 0)
+    ATL_TRY(log_in(call, call->settings->target, &session, err));
+    if (lun >= 0)
+        ATL_TRY(add_lun(call, session, (uint16_t)lun, err));
+    if (call->out->n_volumes == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' does not exist", call->in->volume);
-    return code;
+    return ATL_OK;
 }
 
 /* --- activation --- */
@@ -263,9 +254,7 @@ enum atl_code worker_iscsi_activate_lun(struct worker_call *call, unsigned int l
                                         struct atl_error *err)
 {
     struct worker_portal portal = {0};
-    const enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_iscsi_read_portal(call, &portal, err));
     if (call->in->for_qemu) {
         call->out->network = describe_source(call, &portal, lun);
         return ATL_OK;
@@ -281,9 +270,7 @@ enum atl_code worker_iscsi_activate_lun(struct worker_call *call, unsigned int l
 
 static enum atl_code activate_lun(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = inspect_lun(call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(inspect_lun(call, err));
     return worker_iscsi_activate_lun(call, (unsigned int)read_lun_number(call),
                                      call->out->volumes[0]->size_bytes, err);
 }

@@ -92,9 +92,7 @@ static enum atl_code log_in(struct worker_call *call, const char *address, struc
     struct worker_portal portal = {0};
     if (!worker_portal_read(address, call->arena, &portal) || has_session_with(call, &portal))
         return ATL_OK;
-    const enum atl_code code = worker_probe_port(portal.host, portal.port, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_probe_port(portal.host, portal.port, err));
     return RUN(call, NULL, err, "iscsiadm", "--mode=node", "--targetname", call->settings->target, "--portal",
                portal.text, "--login");
 }
@@ -107,12 +105,9 @@ static enum atl_code discover_portals(struct worker_call *call, const struct wor
     Atoll__Storage__V1__WorkerReply found = pb_storage_worker_reply();
     char *output = NULL;
     size_t count = 0;
-    enum atl_code code = worker_probe_port(portal->host, portal->port, err);
-    if (code == ATL_OK)
-        code = RUN(call, &output, err, "iscsiadm", "--mode=discoverydb", "--type=sendtargets", "--portal",
-                   portal->text, "--discover", "--op=new");
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_probe_port(portal->host, portal->port, err));
+    ATL_TRY(RUN(call, &output, err, "iscsiadm", "--mode=discoverydb", "--type=sendtargets", "--portal",
+                portal->text, "--discover", "--op=new"));
     worker_targets_read(output, call->arena, &found);
     for (size_t i = 0; i < found.n_findings && count < PORTALS_MAX; i++) {
         if (strcasecmp(found.findings[i]->name, call->settings->target) != 0)
@@ -295,10 +290,9 @@ static enum atl_code inspect_lun(struct worker_call *call, struct atl_error *err
 
 static enum atl_code activate_lun(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = inspect_lun(call, err);
-    if (code == ATL_OK)
-        call->out->path = call->out->volumes[0]->path;
-    return code;
+    ATL_TRY(inspect_lun(call, err));
+    call->out->path = call->out->volumes[0]->path;
+    return ATL_OK;
 }
 
 /* The session stays, for the other LUNs. */
@@ -344,8 +338,9 @@ static enum atl_code read_status(struct worker_call *call, struct atl_error *err
     struct worker_portal portal = {0};
     size_t count = 0;
     size_t working = 0;
-    enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
-    if (code == ATL_OK && (claim_discovery(call) || find_sessions(call)[0] == NULL)) {
+    ATL_TRY(worker_iscsi_read_portal(call, &portal, err));
+    enum atl_code code = ATL_OK;
+    if (claim_discovery(call) || find_sessions(call)[0] == NULL) {
         code = add_sessions(call, &portal, err);
         update_maps(call);
     }

@@ -94,9 +94,7 @@ static bool belongs(const struct worker_call *call, const struct worker_lv *lv)
 enum atl_code worker_lvm_find(struct worker_call *call, struct worker_lvs *ret_lvs,
                               const struct worker_lv **ret_lv, struct atl_error *err)
 {
-    const enum atl_code code = worker_lvm_read(call, ret_lvs, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_lvm_read(call, ret_lvs, err));
     *ret_lv = worker_lvs_find(ret_lvs, call->in->volume);
     if (*ret_lv == NULL || !belongs(call, *ret_lv))
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' does not exist", call->in->volume);
@@ -151,9 +149,7 @@ enum atl_code worker_lvm_inspect(struct worker_call *call, struct atl_error *err
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
     Atoll__Storage__V1__WorkerVolume *volume = add_volume(call, lv);
     const char *prefix = worker_lvm_snapshot_name(call, "");
     volume->snapshots = atl_arena_array(call->arena, char *, lvs.count);
@@ -168,9 +164,9 @@ enum atl_code worker_lvm_resize(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code != ATL_OK || lv->size_bytes >= call->in->size_bytes)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    if (lv->size_bytes >= call->in->size_bytes)
+        return ATL_OK;
     return WORKER_LVM(call, err, "lvextend", "--size", worker_lvm_size(call),
                       worker_lvm_full_name(call, lv->name));
 }
@@ -179,9 +175,7 @@ enum atl_code worker_lvm_rename(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
     return WORKER_LVM(call, err, "lvrename", call->settings->vgname, lv->name, call->in->to);
 }
 
@@ -190,9 +184,9 @@ static enum atl_code find_target(struct worker_call *call, const struct worker_l
                                  struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
-    const enum atl_code code = worker_lvm_find(call, &lvs, ret_lv, err);
-    if (code != ATL_OK || call->in->snapshot == NULL)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, ret_lv, err));
+    if (call->in->snapshot == NULL)
+        return ATL_OK;
     *ret_lv = worker_lvs_find(&lvs, worker_lvm_snapshot_name(call, call->in->snapshot));
     return *ret_lv != NULL
                ? ATL_OK
@@ -229,9 +223,7 @@ static enum atl_code remove_stale_device(struct worker_call *call, struct atl_er
 enum atl_code worker_lvm_activate(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = find_target(call, &lv, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_target(call, &lv, err));
     call->out->path = device_of(call, lv->name);
     if (lv->is_active && call->settings->shared) /* another node may have grown it */
         return WORKER_LVM(call, err, "lvchange", "--refresh", worker_lvm_full_name(call, lv->name));
@@ -258,8 +250,8 @@ enum atl_code worker_lvm_deactivate(struct worker_call *call, struct atl_error *
 enum atl_code worker_lvm_protect(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = find_target(call, &lv, err);
-    if (code != ATL_OK || !lv->is_writable)
-        return code;
+    ATL_TRY(find_target(call, &lv, err));
+    if (!lv->is_writable)
+        return ATL_OK;
     return WORKER_LVM(call, err, "lvchange", "--permission=r", worker_lvm_full_name(call, lv->name));
 }

@@ -37,11 +37,10 @@ static enum atl_code lvm_status(struct worker_call *call, struct atl_error *err)
 static enum atl_code lvm_scan(struct worker_call *call, struct atl_error *err)
 {
     char *report = NULL;
-    const enum atl_code code = worker_lvm_run(
-        call, (const char *const[]){"vgs", "--noheadings", "--options=vg_name", NULL}, &report, err);
-    if (code == ATL_OK)
-        worker_findings_read(WORKER_NAMES, report, call->arena, call->out);
-    return code;
+    ATL_TRY(worker_lvm_run(call, (const char *const[]){"vgs", "--noheadings", "--options=vg_name", NULL},
+                           &report, err));
+    worker_findings_read(WORKER_NAMES, report, call->arena, call->out);
+    return ATL_OK;
 }
 
 /* Marks a volume that this host has not completed yet. */
@@ -111,9 +110,9 @@ static enum atl_code lvm_unprotect(struct worker_call *call, struct atl_error *e
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code != ATL_OK || lv->is_writable)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    if (lv->is_writable)
+        return ATL_OK;
     return WORKER_LVM(call, err, "lvchange", "--permission=rw", worker_lvm_full_name(call, lv->name));
 }
 
@@ -122,14 +121,12 @@ static enum atl_code lvm_wipe(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code == ATL_OK)
-        code = worker_lvm_deactivate(call, err);
-    if (code == ATL_OK && !lv->is_writable && !call->settings->shared)
-        code = lvm_unprotect(call, err);
-    if (code == ATL_OK)
-        code = worker_lvm_activate(call, err);
-    return code == ATL_OK ? write_zeros(call, lv->size_bytes, err) : code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    ATL_TRY(worker_lvm_deactivate(call, err));
+    if (!lv->is_writable && !call->settings->shared)
+        ATL_TRY(lvm_unprotect(call, err));
+    ATL_TRY(worker_lvm_activate(call, err));
+    return write_zeros(call, lv->size_bytes, err);
 }
 
 /* On a shared group, the agent has sent `wipe` before it took the lock. */
@@ -137,13 +134,12 @@ static enum atl_code lvm_remove(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code == ATL_OK && is_foreign_draft(call, lv))
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    if (is_foreign_draft(call, lv))
         return atl_fail(err, ATL_E_ABSENT, NULL, "another node is creating '%s'", lv->name);
-    if (code == ATL_OK && call->settings->saferemove && !call->settings->shared)
-        code = lvm_wipe(call, err);
-    return code == ATL_OK ? WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, lv->name))
-                          : code;
+    if (call->settings->saferemove && !call->settings->shared)
+        ATL_TRY(lvm_wipe(call, err));
+    return WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, lv->name));
 }
 
 const struct worker_verb worker_lvm[] = {{"status", lvm_status},

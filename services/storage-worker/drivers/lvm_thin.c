@@ -10,9 +10,7 @@ static enum atl_code find_pool(struct worker_call *call, struct worker_lvs *ret_
     const char *name = call->settings->thinpool;
     if (worker_require(name, "thinpool", err) != ATL_OK)
         return ATL_E_INVALID;
-    const enum atl_code code = worker_lvm_read(call, ret_lvs, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_lvm_read(call, ret_lvs, err));
     *ret_pool = worker_lvs_find(ret_lvs, name);
     if (*ret_pool == NULL || !(*ret_pool)->is_pool)
         return atl_fail(err, ATL_E_IO, "thinpool", "the volume group '%s' has no thin pool '%s'",
@@ -25,13 +23,11 @@ static enum atl_code thin_status(struct worker_call *call, struct atl_error *err
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *pool = NULL;
-    enum atl_code code = find_pool(call, &lvs, &pool, err);
-    if (code == ATL_OK && !pool->is_active) {
-        code = WORKER_LVM(call, err, "lvchange", "--activate=y", worker_lvm_full_name(call, pool->name));
-        code = code == ATL_OK ? find_pool(call, &lvs, &pool, err) : code;
+    ATL_TRY(find_pool(call, &lvs, &pool, err));
+    if (!pool->is_active) {
+        ATL_TRY(WORKER_LVM(call, err, "lvchange", "--activate=y", worker_lvm_full_name(call, pool->name)));
+        ATL_TRY(find_pool(call, &lvs, &pool, err));
     }
-    if (code != ATL_OK)
-        return code;
     Atoll__Storage__V1__WorkerStatus *status = call->out->status = worker_lvs_judge(&lvs, pool, call->arena);
     pb_storage_worker_status_set_rollback(status, "any");
     pb_storage_worker_status_set_freezes(status, true);
@@ -76,13 +72,13 @@ static enum atl_code thin_remove(struct worker_call *call, struct atl_error *err
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
     const char *prefix = worker_lvm_snapshot_name(call, "");
-    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code == ATL_OK && lv->is_active)
-        code = WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name));
-    for (size_t i = 0; code == ATL_OK && i < lvs.count; i++)
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    if (lv->is_active)
+        ATL_TRY(WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name)));
+    for (size_t i = 0; i < lvs.count; i++)
         if (strncmp(lvs.items[i].name, prefix, strlen(prefix)) == 0)
-            code = remove_if_listed(call, &lvs, lvs.items[i].name, err);
-    return code == ATL_OK ? remove_if_listed(call, &lvs, lv->name, err) : code;
+            ATL_TRY(remove_if_listed(call, &lvs, lvs.items[i].name, err));
+    return remove_if_listed(call, &lvs, lv->name, err);
 }
 
 static enum atl_code thin_snapshot(struct worker_call *call, struct atl_error *err)
@@ -90,11 +86,8 @@ static enum atl_code thin_snapshot(struct worker_call *call, struct atl_error *e
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
     const char *name = worker_lvm_snapshot_name(call, call->in->snapshot);
-    enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    if (code == ATL_OK)
-        code = remove_if_listed(call, &lvs, name, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    ATL_TRY(remove_if_listed(call, &lvs, name, err));
     return WORKER_LVM(call, err, "lvcreate", "--snapshot", "--permission=r", "--name", name,
                       worker_lvm_full_name(call, lv->name));
 }
@@ -102,10 +95,8 @@ static enum atl_code thin_snapshot(struct worker_call *call, struct atl_error *e
 static enum atl_code thin_delete_snapshot(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
-    const enum atl_code code = worker_lvm_read(call, &lvs, err);
-    return code == ATL_OK
-               ? remove_if_listed(call, &lvs, worker_lvm_snapshot_name(call, call->in->snapshot), err)
-               : code;
+    ATL_TRY(worker_lvm_read(call, &lvs, err));
+    return remove_if_listed(call, &lvs, worker_lvm_snapshot_name(call, call->in->snapshot), err);
 }
 
 static enum atl_code derive(struct worker_call *call, const char *origin, const char *name,
@@ -121,16 +112,12 @@ static enum atl_code thin_rollback(struct worker_call *call, struct atl_error *e
     struct worker_lvs lvs = {0};
     const char *snapshot = worker_lvm_snapshot_name(call, call->in->snapshot);
     const char *next = atl_arena_format(call->arena, "rollback_%s", call->in->volume);
-    enum atl_code code = worker_lvm_read(call, &lvs, err);
-    if (code == ATL_OK && worker_lvs_find(&lvs, snapshot) == NULL)
+    ATL_TRY(worker_lvm_read(call, &lvs, err));
+    if (worker_lvs_find(&lvs, snapshot) == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
-    if (code == ATL_OK)
-        code = remove_if_listed(call, &lvs, next, err);
-    if (code == ATL_OK)
-        code = derive(call, snapshot, next, err);
-    if (code != ATL_OK)
-        return code;
-    code = remove_if_listed(call, &lvs, call->in->volume, err);
+    ATL_TRY(remove_if_listed(call, &lvs, next, err));
+    ATL_TRY(derive(call, snapshot, next, err));
+    enum atl_code code = remove_if_listed(call, &lvs, call->in->volume, err);
     if (code == ATL_OK)
         return WORKER_LVM(call, err, "lvrename", call->settings->vgname, next, call->in->volume);
     (void)!WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, next));
@@ -141,8 +128,8 @@ static enum atl_code thin_clone(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
     const struct worker_lv *lv = NULL;
-    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
-    return code == ATL_OK ? derive(call, lv->name, call->in->to, err) : code;
+    ATL_TRY(worker_lvm_find(call, &lvs, &lv, err));
+    return derive(call, lv->name, call->in->to, err);
 }
 
 const struct worker_verb worker_lvmthin[] = {{"status", thin_status},

@@ -105,9 +105,7 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     if (!atl_fs_read_fd(STDIN_FILENO, REQUEST_MAX_BYTES, &text))
         return atl_fail(err, ATL_E_INVALID, NULL, "cannot read the request: %s", strerror(errno));
     (void)alarm(0);
-    enum atl_code code = worker_request_read(text.data, text.length, call->arena, &call->in, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_request_read(text.data, text.length, call->arena, &call->in, err));
     call->settings = call->in->settings;
     if (worker_verb_has_pipe(call->in->verb)) {
         call->pipe = call->lock;
@@ -119,9 +117,7 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     if (fn == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "a storage of type '%s' does not support '%s'",
                         call->in->type, call->in->verb);
-    code = keep_credential(call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(keep_credential(call, err));
     const bool is_alone = worker_verb_changes(call->in->verb) || strcmp(call->in->verb, "status") == 0;
     return is_alone ? run_locked(call, fn, err) : fn(call, err);
 }

@@ -88,13 +88,10 @@ static enum atl_code mount_now(struct worker_call *call, const struct worker_mou
                                struct atl_error *err)
 {
     (void)mkdir(path, 0755); /* the mount reports a failure */
-    enum atl_code code =
-        atl_fs_replace(record_path(call, path), mount->source, strlen(mount->source), NULL, err);
-    if (code != ATL_OK)
-        return code;
-    code = mount->mount(call, err);
-    if (code != ATL_OK || worker_find_mount(call, path) != NULL)
-        return code;
+    ATL_TRY(atl_fs_replace(record_path(call, path), mount->source, strlen(mount->source), NULL, err));
+    ATL_TRY(mount->mount(call, err));
+    if (worker_find_mount(call, path) != NULL)
+        return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL, "cannot mount %s", mount->source);
 }
 
@@ -138,11 +135,8 @@ enum atl_code worker_mount_status(struct worker_call *call, const struct worker_
         return ATL_E_INVALID;
     const char *path = resolve_path(call);
     struct statvfs space;
-    enum atl_code code = ensure_mounted(call, mount, path, err);
-    if (code == ATL_OK)
-        code = record_place(call, path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(ensure_mounted(call, mount, path, err));
+    ATL_TRY(record_place(call, path, err));
     if (statvfs(path, &space) != 0) {
         const int error = errno;
         /* Such a mount never recovers. The next request mounts it again. */

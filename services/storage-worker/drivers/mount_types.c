@@ -49,9 +49,9 @@ static enum atl_code mount_nfs(struct worker_call *call, struct atl_error *err)
         "mount.nfs", nfs_source(call), call->settings->path, "-o", with_options(call, "retry=0"), NULL};
     const char *own = with_options(call, "");
     const bool is_tcp = strstr(own, "udp") == NULL && strstr(own, "rdma") == NULL;
-    const enum atl_code code =
-        is_tcp ? worker_probe_port(call->settings->server, port_of(call, "2049"), err) : ATL_OK;
-    return code == ATL_OK ? run_mount(call, argv, "nfs-common", err) : code;
+    if (is_tcp)
+        ATL_TRY(worker_probe_port(call->settings->server, port_of(call, "2049"), err));
+    return run_mount(call, argv, "nfs-common", err);
 }
 
 static enum atl_code nfs_status(struct worker_call *call, struct atl_error *err)
@@ -69,8 +69,8 @@ static enum atl_code nfs_scan(struct worker_call *call, struct atl_error *err)
     const struct worker_tool tool = {.argv = argv, .package = "nfs-common", .timeout = SCAN_TIMEOUT};
     if (worker_require(call->settings->server, "server", err) != ATL_OK)
         return ATL_E_INVALID;
-    const enum atl_code code = worker_probe_port(call->settings->server, "111", err);
-    return code == ATL_OK ? worker_scan(call, &tool, WORKER_EXPORTS, err) : code;
+    ATL_TRY(worker_probe_port(call->settings->server, "111", err));
+    return worker_scan(call, &tool, WORKER_EXPORTS, err);
 }
 
 const struct worker_verb worker_nfs[] = {{"status", nfs_status}, {"scan", nfs_scan}, {NULL, NULL}};
@@ -110,18 +110,16 @@ static enum atl_code mount_cifs(struct worker_call *call, struct atl_error *err)
     const Atoll__Storage__V1__Config *settings = call->settings;
     const struct passwd *qemu = getpwnam("libvirt-qemu");
     const char *login = NULL;
-    enum atl_code code = worker_probe_port(settings->server, port_of(call, "445"), err);
-    if (code == ATL_OK && settings->username != NULL)
-        code = write_login(call, &login, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_probe_port(settings->server, port_of(call, "445"), err));
+    if (settings->username != NULL)
+        ATL_TRY(write_login(call, &login, err));
     const char *options = atl_arena_format(
         call->arena, "soft,nobrl,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s",
         qemu != NULL ? qemu->pw_gid : 0, settings->smbversion != NULL ? settings->smbversion : "default",
         login != NULL ? "credentials=" : "guest,username=guest", login != NULL ? login : "");
     const char *const argv[] = {"mount.cifs", cifs_source(call),           settings->path,
                                 "-o",         with_options(call, options), NULL};
-    code = run_mount(call, argv, "cifs-utils", err);
+    enum atl_code code = run_mount(call, argv, "cifs-utils", err);
     if (login != NULL)
         (void)unlink(login);
     return code;
@@ -141,16 +139,14 @@ static enum atl_code cifs_scan(struct worker_call *call, struct atl_error *err)
     const char *login = NULL;
     if (worker_require(call->settings->server, "server", err) != ATL_OK)
         return ATL_E_INVALID;
-    enum atl_code code = worker_probe_port(call->settings->server, "445", err);
-    if (code == ATL_OK && call->settings->username != NULL)
-        code = write_login(call, &login, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_probe_port(call->settings->server, "445", err));
+    if (call->settings->username != NULL)
+        ATL_TRY(write_login(call, &login, err));
     const char *const argv[] = {
         "smbclient", "--grepable", atl_arena_format(call->arena, "--list=%s", call->settings->server),
         login != NULL ? atl_arena_format(call->arena, "--authentication-file=%s", login) : "--no-pass", NULL};
     const struct worker_tool tool = {.argv = argv, .package = "smbclient", .timeout = SCAN_TIMEOUT};
-    code = worker_scan(call, &tool, WORKER_SHARES, err);
+    enum atl_code code = worker_scan(call, &tool, WORKER_SHARES, err);
     if (login != NULL)
         (void)unlink(login);
     return code;
@@ -182,8 +178,8 @@ static enum atl_code mount_glusterfs(struct worker_call *call, struct atl_error 
         "mount.glusterfs", atl_arena_format(call->arena, "%s:/%s", server, settings->volume),
         settings->path,    is_rdma ? "-o" : NULL,
         "transport=rdma",  NULL};
-    const enum atl_code code = worker_probe_port(server, "24007", err);
-    return code == ATL_OK ? run_mount(call, argv, "glusterfs-client", err) : code;
+    ATL_TRY(worker_probe_port(server, "24007", err));
+    return run_mount(call, argv, "glusterfs-client", err);
 }
 
 static enum atl_code glusterfs_status(struct worker_call *call, struct atl_error *err)
@@ -204,8 +200,8 @@ static enum atl_code glusterfs_scan(struct worker_call *call, struct atl_error *
                                 atl_arena_format(call->arena, "--remote-host=%s", call->settings->server),
                                 "volume", "list", NULL};
     const struct worker_tool tool = {.argv = argv, .package = "glusterfs-cli", .timeout = SCAN_TIMEOUT};
-    const enum atl_code code = worker_probe_port(call->settings->server, "24007", err);
-    return code == ATL_OK ? worker_scan(call, &tool, WORKER_NAMES, err) : code;
+    ATL_TRY(worker_probe_port(call->settings->server, "24007", err));
+    return worker_scan(call, &tool, WORKER_NAMES, err);
 }
 
 const struct worker_verb worker_glusterfs[] = {
@@ -249,11 +245,9 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
     struct atl_arena *arena = call->arena;
     struct worker_ceph ceph;
     const char *key_file = NULL;
-    enum atl_code code = worker_ceph_describe(call, &ceph, err);
-    if (code == ATL_OK && ceph.key != NULL)
-        code = worker_write_secret(call, "key", ceph.key, &key_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_describe(call, &ceph, err));
+    if (ceph.key != NULL)
+        ATL_TRY(worker_write_secret(call, "key", ceph.key, &key_file, err));
     if (call->settings->fuse)
         return mount_ceph_fuse(call, &ceph, key_file, err);
     /* By default, the mount stays dead after the metadata server has evicted this node. */
@@ -268,7 +262,7 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
     const char *const argv[] = {"mount.ceph", source, call->settings->path, "-o", with_options(call, options),
                                 NULL};
     struct atl_error cause = {0};
-    code = run_mount(call, argv, "ceph-common", &cause);
+    enum atl_code code = run_mount(call, argv, "ceph-common", &cause);
     return code == ATL_OK ? code
                           : atl_fail(err, code, cause.field, "%s%s", cause.text,
                                      strstr(cause.text, "not supported") != NULL

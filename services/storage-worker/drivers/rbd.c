@@ -86,15 +86,11 @@ static enum atl_code check_readable(const struct worker_ceph *ceph, struct atl_e
 static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code == ATL_OK)
-        code = check_namespace(call, &ceph, err);
-    if (code == ATL_OK)
-        code = check_readable(&ceph, err);
-    if (code == ATL_OK && call->settings->krbd)
-        code = worker_krbd_load(call, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
+    ATL_TRY(check_namespace(call, &ceph, err));
+    ATL_TRY(check_readable(&ceph, err));
+    if (call->settings->krbd)
+        ATL_TRY(worker_krbd_load(call, err));
     struct worker_rbd_usage usage = {0};
     struct rados_cluster_stat_t whole;
     if (call->settings->data_pool != NULL)
@@ -142,9 +138,7 @@ static void free_options(rbd_image_options_t *options)
 static enum atl_code create_image(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
     ATL_CLEANUP(free_options) rbd_image_options_t options = new_options(call);
     return worker_rbd_check(call, RBD(create4)(ceph.io, call->in->volume, call->in->size_bytes, options),
                             "create", err);
@@ -153,9 +147,7 @@ static enum atl_code create_image(struct worker_call *call, struct atl_error *er
 static enum atl_code clone_image(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
     ATL_CLEANUP(free_options) rbd_image_options_t options = new_options(call);
     return worker_rbd_check(
         call, RBD(clone3)(ceph.io, call->in->volume, BASE_SNAPSHOT, ceph.io, call->in->to, options), "clone",
@@ -165,9 +157,7 @@ static enum atl_code clone_image(struct worker_call *call, struct atl_error *err
 static enum atl_code rename_image(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
     return worker_rbd_check(call, RBD(rename)(ceph.io, call->in->volume, call->in->to), "rename", err);
 }
 
@@ -192,8 +182,8 @@ static enum atl_code change_image(struct worker_call *call, image_fn *fn, const 
                                   struct atl_error *err)
 {
     struct worker_ceph ceph;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    return code == ATL_OK ? worker_rbd_check(call, with_image(call, &ceph, fn), what, err) : code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
+    return worker_rbd_check(call, with_image(call, &ceph, fn), what, err);
 }
 
 /* This program is one of the watchers. */
@@ -270,11 +260,8 @@ static int remove_through_trash(const struct worker_call *call, const struct wor
 static enum atl_code remove_image(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    enum atl_code code = worker_rbd_deactivate(call, err);
-    if (code == ATL_OK)
-        code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_rbd_deactivate(call, err));
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
     worker_expect(2 * ATL_MINUTE);
     int result = remove_through_trash(call, &ceph);
     if (result != -ENOTEMPTY && result != -EBUSY) /* most images have no snapshot and no client */
@@ -296,8 +283,8 @@ static int grow(const struct worker_call *call, rbd_image_t image)
 
 static enum atl_code resize_image(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = change_image(call, grow, "resize", err);
-    return code == ATL_OK ? worker_export_grow(call, call->in->size_bytes, err) : code;
+    ATL_TRY(change_image(call, grow, "resize", err));
+    return worker_export_grow(call, call->in->size_bytes, err);
 }
 
 static int replace_snapshot(const struct worker_call *call, rbd_image_t image)

@@ -95,17 +95,12 @@ static enum atl_code activate_on_full_pool(struct worker_call *call, const struc
 enum atl_code worker_rbd_activate(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code == ATL_OK)
-        code = worker_rbd_describe(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
+    ATL_TRY(worker_rbd_describe(call, &ceph, err));
     const char *full_pool = find_full_pool(call, &ceph);
     if (full_pool != NULL)
         return activate_on_full_pool(call, &ceph, full_pool, err);
-    code = worker_rbd_register(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_rbd_register(call, &ceph, err));
     const bool needs_kernel = call->settings->krbd;
     /* libvirt knows no namespaces, and it tells the storages apart by their keys. */
     if (call->in->for_qemu && !needs_kernel && call->settings->namespace_ == NULL && ceph.key != NULL) {
@@ -114,12 +109,12 @@ enum atl_code worker_rbd_activate(struct worker_call *call, struct atl_error *er
     }
     if (worker_find_mount(call, worker_export_path(call, call->in->volume, call->in->snapshot)) != NULL)
         return export_image(call, &ceph, err);
-    code = worker_krbd_map(call, &ceph, needs_kernel ? err : NULL);
+    enum atl_code code = worker_krbd_map(call, &ceph, needs_kernel ? err : NULL);
     return code == ATL_OK || needs_kernel ? code : export_image(call, &ceph, err);
 }
 
 enum atl_code worker_rbd_deactivate(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = worker_krbd_unmap(call, err);
-    return code == ATL_OK ? worker_export_stop(call, err) : code;
+    ATL_TRY(worker_krbd_unmap(call, err));
+    return worker_export_stop(call, err);
 }

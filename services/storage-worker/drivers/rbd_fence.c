@@ -148,10 +148,9 @@ enum atl_code worker_rbd_fence(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
     struct survey *survey = atl_arena_new(call->arena, struct survey);
-    enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code == ATL_OK)
-        code = worker_rbd_check(call, survey_image(call, &ceph, survey), "list the clients of", err);
-    for (size_t i = 0; code == ATL_OK && i < survey->client_count; i++) {
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
+    ATL_TRY(worker_rbd_check(call, survey_image(call, &ceph, survey), "list the clients of", err));
+    for (size_t i = 0; i < survey->client_count; i++) {
         if (!is_client_of(call, survey, i, call->in->to))
             continue;
         worker_expect(30 * ATL_SECOND);
@@ -162,7 +161,7 @@ enum atl_code worker_rbd_fence(struct worker_call *call, struct atl_error *err)
                 err, ATL_E_IO, NULL,
                 "client.%s may not blocklist the fenced node '%s'; give it the capability mon 'profile rbd'",
                 ceph.user, call->in->to);
-        code = worker_rbd_check(call, result, "blocklist the old client of", err);
+        ATL_TRY(worker_rbd_check(call, result, "blocklist the old client of", err));
     }
-    return code;
+    return ATL_OK;
 }

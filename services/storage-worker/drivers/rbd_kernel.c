@@ -124,20 +124,17 @@ static enum atl_code link_device(struct worker_call *call, const char *number, s
 enum atl_code worker_krbd_map(struct worker_call *call, const struct worker_ceph *ceph, struct atl_error *err)
 {
     struct worker_monitors monitors = {0};
-    enum atl_code code = worker_krbd_load(call, err);
-    if (code == ATL_OK)
-        code = read_monitors(call, ceph, &monitors, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_krbd_load(call, err));
+    ATL_TRY(read_monitors(call, ceph, &monitors, err));
     const char *identity =
         atl_arena_format(call->arena, "%s\n%s\n%s\n%s\n%s\n", monitors.fsid, ceph->pool,
                          call->settings->namespace_ != NULL ? call->settings->namespace_ : "",
                          call->in->volume, call->in->snapshot != NULL ? call->in->snapshot : "-");
     worker_export_make_folder(call);
-    code = atl_fs_replace(record_path(call), identity, strlen(identity), NULL, err);
-    if (code == ATL_OK && find_device(call, identity) == NULL)
-        code = add_device(call, ceph, &monitors, err);
-    return code == ATL_OK ? link_device(call, find_device(call, identity), err) : code;
+    ATL_TRY(atl_fs_replace(record_path(call), identity, strlen(identity), NULL, err));
+    if (find_device(call, identity) == NULL)
+        ATL_TRY(add_device(call, ceph, &monitors, err));
+    return link_device(call, find_device(call, identity), err);
 }
 
 bool worker_krbd_is_mapped(const struct worker_call *call)

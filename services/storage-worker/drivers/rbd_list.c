@@ -232,9 +232,7 @@ enum atl_code worker_rbd_list(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
     struct listing listing = {.call = call, .ceph = &ceph};
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
     const char *owner =
         call->in->vmid != 0 ? atl_arena_format(call->arena, "-%" PRIu32 "-", call->in->vmid) : "-";
     int result = read_names(call, &ceph, &listing.specs, &listing.count);
@@ -279,8 +277,8 @@ enum atl_code worker_rbd_describe(struct worker_call *call, const struct worker_
 enum atl_code worker_rbd_inspect(struct worker_call *call, struct atl_error *err)
 {
     struct worker_ceph ceph;
-    const enum atl_code code = worker_ceph_connect(call, &ceph, err);
-    if (code != ATL_OK || (call->in->snapshot == NULL && describe_from_header(call, &ceph)))
-        return code;
+    ATL_TRY(worker_ceph_connect(call, &ceph, err));
+    if (call->in->snapshot == NULL && describe_from_header(call, &ceph))
+        return ATL_OK;
     return worker_rbd_describe(call, &ceph, err);
 }

@@ -21,27 +21,27 @@ static enum atl_code find_files(const struct worker_call *call, const char *stor
 static enum atl_code list_storages(struct worker_call *call, struct atl_error *err)
 {
     ATL_CLEANUP(globfree) glob_t found = {0};
-    const enum atl_code code = find_files(call, "*", &found, err);
+    ATL_TRY(find_files(call, "*", &found, err));
     const char *last = "";
-    for (size_t i = 0; code == ATL_OK && i < found.gl_pathc; i++) {
+    for (size_t i = 0; i < found.gl_pathc; i++) {
         char *storage = strrchr(found.gl_pathv[i], '/') + 1;
         storage[strcspn(storage, ":")] = '\0';
         if (strcmp(storage, last) != 0)
             (void)worker_add_volume(call, storage, 0);
         last = storage;
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code remove_secrets(struct worker_call *call, struct atl_error *err)
 {
     ATL_CLEANUP(globfree) glob_t found = {0};
-    const enum atl_code code = find_files(call, call->in->volume, &found, err);
-    for (size_t i = 0; code == ATL_OK && i < found.gl_pathc; i++)
+    ATL_TRY(find_files(call, call->in->volume, &found, err));
+    for (size_t i = 0; i < found.gl_pathc; i++)
         if (unlink(found.gl_pathv[i]) != 0 && errno != ENOENT)
             return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", found.gl_pathv[i],
                             strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 const struct worker_verb worker_secrets[] = {

@@ -94,11 +94,10 @@ static enum atl_code read_datasets(struct worker_call *call, const char *name, c
     char *report = NULL;
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    const enum atl_code code = worker_zfs_run(
-        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &report, err);
-    if (code == ATL_OK)
-        *ret_datasets = worker_zfs_read(report, call->arena);
-    return code;
+    ATL_TRY(worker_zfs_run(
+        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &report, err));
+    *ret_datasets = worker_zfs_read(report, call->arena);
+    return ATL_OK;
 }
 
 enum atl_code worker_zfs_describe(struct worker_call *call, const char *volume,
@@ -106,9 +105,7 @@ enum atl_code worker_zfs_describe(struct worker_call *call, const char *volume,
 {
     const char *name = worker_zfs_name(call, volume, NULL);
     struct worker_datasets all = {0};
-    const enum atl_code code = read_datasets(call, name, "filesystem,volume,snapshot", "1", &all, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_datasets(call, name, "filesystem,volume,snapshot", "1", &all, err));
     const struct worker_dataset *own = worker_zfs_find(&all, name, NULL);
     if (own == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "zfs does not describe '%s'", name);
@@ -130,16 +127,13 @@ enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, st
         return ATL_E_INVALID;
     const char *const argv[] = {
         "zpool", "list", "-Hp", "-o", "health,capacity,guid", worker_zfs_pool_name(call), NULL};
-    enum atl_code code = worker_zfs_run(
-        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &health, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_run(
+        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &health, err));
     if (strncmp(health, "SUSPENDED", strlen("SUSPENDED")) == 0) /* other commands would hang */
         return atl_fail(err, ATL_E_IO, NULL,
                         "ZFS has suspended the pool after disk errors; see zpool status");
-    code = read_datasets(call, pool, "filesystem,volume", call->settings->sparse ? "1" : "0", &datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(
+        read_datasets(call, pool, "filesystem,volume", call->settings->sparse ? "1" : "0", &datasets, err));
     const struct worker_dataset *own = worker_zfs_find(&datasets, pool, NULL);
     if (own == NULL || !own->is_folder)
         return atl_fail(err, ATL_E_IO, "pool", "'%s' is not a ZFS file system", pool);
@@ -178,9 +172,7 @@ enum atl_code worker_zfs_list(struct worker_call *call, struct atl_error *err)
 enum atl_code worker_zfs_inspect(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     add_volume(call, &datasets.items[0]);
     Atoll__Storage__V1__WorkerVolume *volume = call->out->volumes[0];
     volume->snapshots = atl_arena_array(call->arena, char *, datasets.count);
@@ -206,9 +198,7 @@ enum atl_code worker_zfs_fit_quota(struct worker_call *call, uint64_t quota_byte
                                    struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     const struct worker_dataset *folder = &datasets.items[0];
     const uint64_t bytes = atl_volid_fitted_quota(quota_bytes, folder->data_bytes + room_bytes);
     /* A full folder may exceed the quota that it has. */
@@ -239,9 +229,9 @@ enum atl_code worker_zfs_create(struct worker_call *call, struct atl_error *err)
 enum atl_code worker_zfs_resize(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    if (code != ATL_OK || datasets.items[0].size_bytes >= call->in->size_bytes)
-        return code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    if (datasets.items[0].size_bytes >= call->in->size_bytes)
+        return ATL_OK;
     const char *size = datasets.items[0].is_folder
                            ? describe_quota(call, call->in->size_bytes)
                            : atl_arena_format(call->arena, "volsize=%" PRIu64, rounded_size(call));
@@ -267,11 +257,11 @@ static enum atl_code destroy_view(struct worker_call *call, const char *snapshot
 enum atl_code worker_zfs_remove(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    for (size_t i = 1; code == ATL_OK && i < datasets.count; i++)
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    for (size_t i = 1; i < datasets.count; i++)
         if (datasets.items[i].has_clones)
-            code = destroy_view(call, datasets.items[i].snapshot, err);
-    return code == ATL_OK ? WORKER_ZFS(call, err, "destroy", "-r", datasets.items[0].name) : code;
+            ATL_TRY(destroy_view(call, datasets.items[i].snapshot, err));
+    return WORKER_ZFS(call, err, "destroy", "-r", datasets.items[0].name);
 }
 
 enum atl_code worker_zfs_protect(struct worker_call *call, struct atl_error *err)
@@ -303,8 +293,8 @@ enum atl_code worker_zfs_clone(struct worker_call *call, struct atl_error *err)
     struct worker_datasets datasets = {0};
     if (strncmp(call->in->volume, "base-", strlen("base-")) == 0) /* a zvol has no quota to look up */
         return make_clone(call, &(const struct worker_dataset){0}, BASE, call->in->to, err);
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    return code == ATL_OK ? make_clone(call, &datasets.items[0], BASE, call->in->to, err) : code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    return make_clone(call, &datasets.items[0], BASE, call->in->to, err);
 }
 
 /* --- snapshots --- */
@@ -313,9 +303,7 @@ enum atl_code worker_zfs_clone(struct worker_call *call, struct atl_error *err)
 static enum atl_code find_snapshot(struct worker_call *call, struct worker_datasets *ret_datasets,
                                    size_t *ret_index, struct atl_error *err)
 {
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, ret_datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, ret_datasets, err));
     for (*ret_index = 1; *ret_index < ret_datasets->count; ++*ret_index)
         if (strcmp(ret_datasets->items[*ret_index].snapshot, call->in->snapshot) == 0)
             return ATL_OK;
@@ -356,12 +344,10 @@ enum atl_code worker_zfs_delete_snapshot(struct worker_call *call, struct atl_er
 {
     struct worker_datasets datasets = {0};
     size_t index = 0;
-    enum atl_code code = find_snapshot(call, &datasets, &index, err);
-    if (code == ATL_OK && datasets.items[index].has_clones)
-        code = destroy_view(call, call->in->snapshot, err);
-    return code == ATL_OK
-               ? WORKER_ZFS(call, err, "destroy", worker_zfs_name(call, call->in->volume, call->in->snapshot))
-               : code;
+    ATL_TRY(find_snapshot(call, &datasets, &index, err));
+    if (datasets.items[index].has_clones)
+        ATL_TRY(destroy_view(call, call->in->snapshot, err));
+    return WORKER_ZFS(call, err, "destroy", worker_zfs_name(call, call->in->volume, call->in->snapshot));
 }
 
 enum atl_code worker_zfs_snapshot(struct worker_call *call, struct atl_error *err)
@@ -383,18 +369,16 @@ enum atl_code worker_zfs_rollback(struct worker_call *call, struct atl_error *er
 {
     struct worker_datasets datasets = {0};
     size_t index = 0;
-    enum atl_code code = find_snapshot(call, &datasets, &index, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_snapshot(call, &datasets, &index, err));
     while (++index < datasets.count)
         if (strncmp(datasets.items[index].snapshot, "__", 2) != 0)
             return atl_fail(err, ATL_E_INVALID, NULL, "snapshot '%s' is newer; delete it first",
                             datasets.items[index].snapshot);
     const struct worker_dataset *volume = &datasets.items[0];
     const uint64_t quota_bytes = call->in->size_bytes;
-    code =
-        WORKER_ZFS(call, err, "rollback", "-r", worker_zfs_name(call, call->in->volume, call->in->snapshot));
-    if (code == ATL_OK && volume->is_folder && quota_bytes != 0 && quota_bytes < volume->size_bytes)
+    ATL_TRY(
+        WORKER_ZFS(call, err, "rollback", "-r", worker_zfs_name(call, call->in->volume, call->in->snapshot)));
+    if (volume->is_folder && quota_bytes != 0 && quota_bytes < volume->size_bytes)
         return worker_zfs_fit_quota(call, quota_bytes, 0, err);
-    return code;
+    return ATL_OK;
 }

@@ -169,10 +169,7 @@ enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid, 
     char *report = NULL;
     if (read_record(call, name).guid == guid)
         return ATL_OK;
-    const enum atl_code code =
-        ask_zfs(call, (const char *const[]){"zpool", "status", "-pPL", name, NULL}, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(ask_zfs(call, (const char *const[]){"zpool", "status", "-pPL", name, NULL}, &report, err));
     const Atoll__Disk__V1__PoolStatus *pool = worker_pool_status_read(&report, call->arena);
     for (size_t i = 0; pool != NULL && i < pool->n_members; i++) {
         const char *device = atl_text_after(pool->members[i]->name, "/dev/");
@@ -200,10 +197,11 @@ static enum atl_code mount_pool(struct worker_call *call, const char *name, bool
     const char *const all[] = {
         "zfs", "list", "-Hr", "-tfilesystem", "-smountpoint", "-o", WORKER_MOUNT_COLUMNS, name, NULL};
     char *report = NULL;
-    enum atl_code code = is_found ? ask_zfs(call, chosen, &report, err) : ATL_OK;
-    if (code != ATL_OK || (report != NULL && report[0] != '\0'))
-        return code;
-    code = ask_zfs(call, all, &report, err);
+    if (is_found)
+        ATL_TRY(ask_zfs(call, chosen, &report, err));
+    if (report != NULL && report[0] != '\0')
+        return ATL_OK;
+    enum atl_code code = ask_zfs(call, all, &report, err);
     for (const char *dataset = NULL; (dataset = worker_pool_next_mount(&report)) != NULL;) {
         const enum atl_code mounted = WORKER_ZFS(call, code == ATL_OK ? err : NULL, "mount", dataset);
         code = code == ATL_OK ? mounted : code;
@@ -223,13 +221,11 @@ enum atl_code worker_zfs_import_pool(struct worker_call *call, struct atl_error 
     char *listing = NULL;
     if (options.count > 0) /* zpool may fail if it finds nothing */
         (void)!ask_zfs(call, join_words(call, search, options.items).items, &listing, NULL);
-    enum atl_code code = worker_pool_choose(listing, name, &old, &record.guid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_pool_choose(listing, name, &old, &record.guid, err));
     if (old.guid == 0) /* before the status of another storage sees the pool */
         write_record(call, name, &record);
     struct words words = join_words(call, import, options.items);
     add_word(call, &words, atl_arena_format(call->arena, "%" PRIu64, record.guid));
-    code = worker_zfs_change(call, words.items, err);
-    return code == ATL_OK ? mount_pool(call, name, record.is_found, err) : code;
+    ATL_TRY(worker_zfs_change(call, words.items, err));
+    return mount_pool(call, name, record.is_found, err);
 }

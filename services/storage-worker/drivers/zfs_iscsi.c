@@ -57,24 +57,18 @@ enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worke
 {
     struct worker_portal portal = {0};
     const char *key = NULL;
-    enum atl_code code = worker_iscsi_read_portal(call, &portal, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_iscsi_read_portal(call, &portal, err));
     if (call->credential == NULL)
         return atl_fail(err, ATL_E_INVALID, "keyring", "give the private ssh key for root@%s as keyring",
                         portal.host);
-    code =
-        worker_write_secret(call, "ssh", atl_arena_format(call->arena, "%s\n", call->credential), &key, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(
+        worker_write_secret(call, "ssh", atl_arena_format(call->arena, "%s\n", call->credential), &key, err));
     const uint64_t hash = atl_fnv64_text(atl_fnv64_text(ATL_FNV64_INIT, portal.host), call->credential);
     const char *control =
         worker_private_path(call, "ssh", atl_arena_format(call->arena, "%016" PRIx64, hash));
     ATL_CLOSE_AT_EXIT int session = -1;
     if (strcmp(call->in->verb, "status") != 0) /* a busy storage must not look dead */
-        code = take_session(control, &session, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(take_session(control, &session, err));
     struct worker_tool ssh = *tool;
     ssh.package = "openssh-client";
     ssh.argv = (const char *const[]){
@@ -140,9 +134,7 @@ static enum atl_code find_lun(struct worker_call *call, const char *volume, stru
                               struct atl_error *err)
 {
     char *luns = NULL;
-    const enum atl_code code = read_luns(call, &luns, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_luns(call, &luns, err));
     return worker_lio_find(luns, device_of(call, volume), call->arena, ret_lun) ? ATL_OK : ATL_E_ABSENT;
 }
 
@@ -208,22 +200,22 @@ static enum atl_code remove_lun(struct worker_call *call, const char *volume, st
 
 static enum atl_code remote_status(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = worker_zfs_status(call, &(uint64_t){0}, err);
-    return code == ATL_OK ? read_luns(call, NULL, err) : code;
+    ATL_TRY(worker_zfs_status(call, &(uint64_t){0}, err));
+    return read_luns(call, NULL, err);
 }
 
 static enum atl_code set_paths(struct worker_call *call, struct atl_error *err)
 {
     char *luns = NULL;
-    const enum atl_code code = read_luns(call, &luns, err);
-    for (size_t i = 0; code == ATL_OK && i < call->out->n_volumes; i++) {
+    ATL_TRY(read_luns(call, &luns, err));
+    for (size_t i = 0; i < call->out->n_volumes; i++) {
         Atoll__Storage__V1__WorkerVolume *volume = call->out->volumes[i];
         struct worker_lio_lun lun = {0};
         const bool is_mapped = worker_lio_find(luns, device_of(call, volume->name), call->arena, &lun) &&
                                lun.mapped != WORKER_LIO_UNMAPPED;
         volume->path = is_mapped ? worker_iscsi_url(call, (unsigned int)lun.mapped) : NULL;
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code remote_list(struct worker_call *call, struct atl_error *err)
@@ -240,89 +232,80 @@ static enum atl_code remote_list(struct worker_call *call, struct atl_error *err
 
 static enum atl_code remote_inspect(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = worker_zfs_inspect(call, err);
-    return code == ATL_OK ? set_paths(call, err) : code;
+    ATL_TRY(worker_zfs_inspect(call, err));
+    return set_paths(call, err);
 }
 
 static enum atl_code remote_activate(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_dataset *dataset = NULL;
     struct worker_lio_lun lun = {0};
-    enum atl_code code = worker_zfs_open(call, &dataset, err);
-    if (code == ATL_OK)
-        code = map_volume(call, strrchr(dataset->name, '/') + 1, ANY_LUN, &lun, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_open(call, &dataset, err));
+    ATL_TRY(map_volume(call, strrchr(dataset->name, '/') + 1, ANY_LUN, &lun, err));
     if (lun.mapped == WORKER_LIO_UNMAPPED)
         return atl_fail(err, ATL_E_IO, NULL, "the ACL of %s on the server lacks lun%u; map it with targetcli",
                         worker_iscsi_initiator(call), lun.number);
     const unsigned int mapped = (unsigned int)lun.mapped;
-    code = worker_iscsi_check_serial(call, mapped, lun.serial, err);
-    return code == ATL_OK ? worker_iscsi_activate_lun(call, mapped, dataset->size_bytes, err) : code;
+    ATL_TRY(worker_iscsi_check_serial(call, mapped, lun.serial, err));
+    return worker_iscsi_activate_lun(call, mapped, dataset->size_bytes, err);
 }
 
 static enum atl_code remote_deactivate(struct worker_call *call, struct atl_error *err)
 {
-    enum atl_code code = worker_export_stop(call, err);
-    if (code == ATL_OK && call->in->snapshot != NULL)
-        code = remove_lun(call, worker_zfs_view(call, call->in->snapshot), err);
-    return code == ATL_OK ? worker_zfs_close_view(call, err) : code;
+    ATL_TRY(worker_export_stop(call, err));
+    if (call->in->snapshot != NULL)
+        ATL_TRY(remove_lun(call, worker_zfs_view(call, call->in->snapshot), err));
+    return worker_zfs_close_view(call, err);
 }
 
 static enum atl_code remote_resize(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    enum atl_code code = worker_zfs_resize(call, err);
-    if (code == ATL_OK)
-        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    return code == ATL_OK ? worker_export_grow(call, datasets.items[0].size_bytes, err) : code;
+    ATL_TRY(worker_zfs_resize(call, err));
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    return worker_export_grow(call, datasets.items[0].size_bytes, err);
 }
 
 /* The volume gets its LUN again when it is activated. */
 static enum atl_code remote_rename(struct worker_call *call, struct atl_error *err)
 {
-    enum atl_code code = worker_export_stop(call, err);
-    if (code == ATL_OK)
-        code = remove_lun(call, call->in->volume, err);
-    return code == ATL_OK ? worker_zfs_rename(call, err) : code;
+    ATL_TRY(worker_export_stop(call, err));
+    ATL_TRY(remove_lun(call, call->in->volume, err));
+    return worker_zfs_rename(call, err);
 }
 
 static enum atl_code remote_remove(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    enum atl_code code = worker_export_stop(call, err);
-    if (code == ATL_OK)
-        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    for (size_t i = 1; code == ATL_OK && i < datasets.count; i++)
+    ATL_TRY(worker_export_stop(call, err));
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    for (size_t i = 1; i < datasets.count; i++)
         if (datasets.items[i].has_clones)
-            code = remove_lun(call, worker_zfs_view(call, datasets.items[i].snapshot), err);
-    if (code == ATL_OK)
-        code = remove_lun(call, call->in->volume, err);
-    return code == ATL_OK ? worker_zfs_remove(call, err) : code;
+            ATL_TRY(remove_lun(call, worker_zfs_view(call, datasets.items[i].snapshot), err));
+    ATL_TRY(remove_lun(call, call->in->volume, err));
+    return worker_zfs_remove(call, err);
 }
 
 static enum atl_code remote_delete_snapshot(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = remove_lun(call, worker_zfs_view(call, call->in->snapshot), err);
-    return code == ATL_OK ? worker_zfs_delete_snapshot(call, err) : code;
+    ATL_TRY(remove_lun(call, worker_zfs_view(call, call->in->snapshot), err));
+    return worker_zfs_delete_snapshot(call, err);
 }
 
 /* An open zvol keeps its size. The LUN keeps its number, because saved memory names it. */
 static enum atl_code remote_rollback(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lio_lun lun = {0};
-    enum atl_code code = map_volume(call, call->in->volume, ANY_LUN, &lun, err);
-    if (code == ATL_OK)
-        code = worker_zfs_rollback(call, err);
-    if (code == ATL_OK)
-        code = remove_lun(call, call->in->volume, err);
-    return code == ATL_OK ? map_volume(call, call->in->volume, (int)lun.number, &lun, err) : code;
+    ATL_TRY(map_volume(call, call->in->volume, ANY_LUN, &lun, err));
+    ATL_TRY(worker_zfs_rollback(call, err));
+    ATL_TRY(remove_lun(call, call->in->volume, err));
+    return map_volume(call, call->in->volume, (int)lun.number, &lun, err);
 }
 
 static enum atl_code remote_create(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = worker_zfs_create(call, err);
-    return code == ATL_OK ? add_lun(call, call->in->volume, err) : code;
+    ATL_TRY(worker_zfs_create(call, err));
+    return add_lun(call, call->in->volume, err);
 }
 
 const struct worker_verb worker_zfs[] = {{"status", remote_status},

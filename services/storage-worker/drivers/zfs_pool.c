@@ -80,9 +80,7 @@ static enum atl_code wait_for_zvol(struct worker_call *call, const char *dataset
 static enum atl_code pool_activate(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_dataset *dataset = NULL;
-    const enum atl_code code = worker_zfs_open(call, &dataset, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_open(call, &dataset, err));
     if (!dataset->is_folder)
         return wait_for_zvol(call, dataset->name, err);
     if (dataset->mountpoint == NULL)
@@ -106,10 +104,9 @@ static enum atl_code pool_snapshot(struct worker_call *call, struct atl_error *e
 /* ZFS counts data only after it has written it. */
 static enum atl_code pool_limit(struct worker_call *call, struct atl_error *err)
 {
-    const enum atl_code code = worker_zfs_change(
-        call, (const char *const[]){"zpool", "sync", worker_zfs_pool_name(call), NULL}, err);
-    return code == ATL_OK ? worker_zfs_fit_quota(call, call->in->size_bytes, WORKER_QUOTA_ROOM_BYTES, err)
-                          : code;
+    ATL_TRY(worker_zfs_change(call, (const char *const[]){"zpool", "sync", worker_zfs_pool_name(call), NULL},
+                              err));
+    return worker_zfs_fit_quota(call, call->in->size_bytes, WORKER_QUOTA_ROOM_BYTES, err);
 }
 
 /* --- streams --- */
@@ -125,11 +122,8 @@ static enum atl_code pool_send(struct worker_call *call, struct atl_error *err)
     }
     argv[count] = worker_zfs_name(call, volume, call->in->snapshot);
     struct worker_datasets datasets = {0};
-    const enum atl_code code = worker_zfs_describe(call, volume, &datasets, err);
-    return code == ATL_OK
-               ? worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL,
-                                err)
-               : code;
+    ATL_TRY(worker_zfs_describe(call, volume, &datasets, err));
+    return worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL, err);
 }
 
 /* A stream has no properties. */
@@ -138,8 +132,8 @@ static enum atl_code set_properties(struct worker_call *call, struct atl_error *
     const char *name = worker_zfs_name(call, call->in->volume, NULL);
     if (!call->in->folder)
         return call->settings->sparse ? ATL_OK : WORKER_ZFS(call, err, "set", "refreservation=auto", name);
-    const enum atl_code code = WORKER_ZFS(call, err, "set", "acltype=posixacl", "xattr=sa", name);
-    return code == ATL_OK ? worker_zfs_fit_quota(call, call->in->size_bytes, 0, err) : code;
+    ATL_TRY(WORKER_ZFS(call, err, "set", "acltype=posixacl", "xattr=sa", name));
+    return worker_zfs_fit_quota(call, call->in->size_bytes, 0, err);
 }
 
 /*
@@ -155,11 +149,9 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
     const bool has_quota = adds && call->in->folder;
-    enum atl_code code = has_quota ? worker_zfs_fit_quota(call, call->in->size_bytes, 0, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = worker_zfs_run(call, &tool, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    if (has_quota)
+        ATL_TRY(worker_zfs_fit_quota(call, call->in->size_bytes, 0, err));
+    ATL_TRY(worker_zfs_run(call, &tool, NULL, err));
     if (!adds)
         return set_properties(call, err);
     return has_quota ? worker_zfs_fit_quota(call, call->in->size_bytes, 0, err) : ATL_OK;
@@ -171,9 +163,7 @@ static enum atl_code pool_export(struct worker_call *call, struct atl_error *err
     const char *const argv[] = {"zfs", "send", call->in->with_snapshots ? "-LcR" : "-Lcp",
                                 worker_zfs_name(call, call->in->volume, call->in->snapshot), NULL};
     struct worker_datasets datasets = {0};
-    const enum atl_code code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     if (call->in->with_snapshots && worker_zfs_child(call->settings->pool, datasets.items[0].origin) != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "a linked clone can be exported only without its snapshots");
@@ -192,11 +182,8 @@ static enum atl_code pool_import(struct worker_call *call, struct atl_error *err
     struct worker_datasets datasets = {0};
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
-    enum atl_code code = worker_zfs_run(call, &tool, NULL, err);
-    if (code == ATL_OK)
-        code = worker_zfs_describe(call, call->in->volume, &datasets, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(worker_zfs_run(call, &tool, NULL, err));
+    ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     if (datasets.items[0].is_folder != call->in->folder)
         return worker_fail_stream_kind(call, err);
     call->in->size_bytes = datasets.items[0].size_bytes;

@@ -123,11 +123,8 @@ enum atl_code backup_job_change(struct atl_section *section, const struct atl_me
     if (starttime != NULL)
         change->timing->schedule =
             old_schedule(starttime, atl_message_text(table, request, "dow", arena), arena);
-    enum atl_code code = delete_options(section, table, request, arena, err);
-    if (code == ATL_OK)
-        code = replace_lines(section, change, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(delete_options(section, table, request, arena, err));
+    ATL_TRY(replace_lines(section, change, arena, err));
     const Atoll__Backup__V1__VzdumpOptions *given = change->settings->options;
     if (backup_selection_given(given)) {
         options->vmid = options->pool = NULL;
@@ -177,8 +174,8 @@ enum atl_code backup_job_check(const struct atl_section *section, struct atl_err
         return atl_fail(err, ATL_E_INVALID, "vmid", "select guests with vmid, all or pool");
     if (strcmp(job->type, BACKUP_JOB_TEST) == 0 && job->settings->options->storage == NULL)
         return atl_fail(err, ATL_E_INVALID, "storage", "name the storage that holds the backups");
-    enum atl_code code = atl_calendar_parse(job->timing->schedule, &calendar, err);
-    return code == ATL_OK ? backup_settings_check(job->settings, err) : code;
+    ATL_TRY(atl_calendar_parse(job->timing->schedule, &calendar, err));
+    return backup_settings_check(job->settings, err);
 }
 
 bool backup_job_is_enabled(const Atoll__Backup__V1__JobEntry *job)

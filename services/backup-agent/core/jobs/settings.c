@@ -190,11 +190,10 @@ enum atl_code backup_settings_check(const Atoll__Backup__V1__VzdumpSettings *set
         return atl_fail(err, ATL_E_INVALID, "fleecing", "fleecing needs a storage: enabled=1,storage=NAME");
     if (options->script != NULL && options->script[0] != '/' && strstr(options->script, ":snippets/") == NULL)
         return atl_fail(err, ATL_E_INVALID, "script", "give an absolute path or STORAGE:snippets/NAME");
-    enum atl_code code = backup_selection_check(options, err);
-    if (code == ATL_OK && options->notes_template != NULL)
-        code = backup_notes_expand(options->notes_template, variables, ATL_COUNT(variables), &notes, err);
-    return code == ATL_OK ? atl_retention_parse(backup_settings_retention(settings, &arena), &retention, err)
-                          : code;
+    ATL_TRY(backup_selection_check(options, err));
+    if (options->notes_template != NULL)
+        ATL_TRY(backup_notes_expand(options->notes_template, variables, ATL_COUNT(variables), &notes, err));
+    return atl_retention_parse(backup_settings_retention(settings, &arena), &retention, err);
 }
 
 static uint32_t clamp(int64_t value, uint32_t min, uint32_t max)

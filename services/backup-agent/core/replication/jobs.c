@@ -108,9 +108,7 @@ enum atl_code backup_replication_add(struct backup_replication_config *config,
         if (config->jobs[i].vmid == job.vmid && strcmp(config->jobs[i].section->target, params->target) == 0)
             return atl_fail(err, ATL_E_EXISTS, "target", "job '%s' already replicates the guest to node '%s'",
                             config->jobs[i].section->id, params->target);
-    enum atl_code code = check_settings(params->settings, guest_node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_settings(params->settings, guest_node, err));
     job.section = pb_replication_job_section_new(config->arena);
     pb_replication_job_section_set_type(job.section, "local");
     job.section->id = params->id;
@@ -134,11 +132,8 @@ enum atl_code backup_replication_change(struct backup_replication_config *config
 {
     const struct atl_message *type = &atl_msg_replication_v1_Settings;
     Atoll__Replication__V1__Settings *settings = job->section->settings;
-    enum atl_code code = atl_digest_check(config->digest, params->digest, err);
-    if (code == ATL_OK)
-        code = check_settings(params->settings, settings->source, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(config->digest, params->digest, err));
+    ATL_TRY(check_settings(params->settings, settings->source, err));
     char *rest = params->remove != NULL ? atl_arena_strdup(config->arena, params->remove) : NULL;
     for (const char *name; (name = strsep(&rest, ",; ")) != NULL;) {
         if (name[0] == '\0' || strcmp(name, "source") == 0) /* the scheduler would restore it */

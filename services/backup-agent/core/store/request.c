@@ -163,10 +163,10 @@ enum atl_code backup_request_parse_head(struct backup_request *request, const ch
         return atl_fail(err, ATL_E_LIMIT, NULL, "the headers are larger than 16 KiB");
     char *rest = atl_arena_alloc(&request->arena, size + 1);
     memcpy(rest, bytes, size);
-    enum atl_code code = read_request_line(request, take_line(&rest), err);
-    while (code == ATL_OK && strcmp(rest, "\r\n") != 0)
-        code = read_header_line(request, take_line(&rest), err);
-    return code;
+    ATL_TRY(read_request_line(request, take_line(&rest), err));
+    while (strcmp(rest, "\r\n") != 0)
+        ATL_TRY(read_header_line(request, take_line(&rest), err));
+    return ATL_OK;
 }
 
 /* A form repeats the name of a list. For other parameters, the last value counts. */
@@ -190,11 +190,11 @@ static enum atl_code add_form(struct backup_request *request, const char *text, 
 {
     struct atl_param *params = NULL;
     size_t count = 0;
-    enum atl_code code = atl_form_params(text, length, &request->arena, &params, &count, err);
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
+    ATL_TRY(atl_form_params(text, length, &request->arena, &params, &count, err));
+    for (size_t i = 0; i < count; i++)
         if (params[i].value != NULL)
             add_param(request, &params[i]);
-    return code;
+    return ATL_OK;
 }
 
 static struct json_object *parse_object(const struct atl_buf *body)
@@ -221,10 +221,11 @@ enum atl_code backup_request_read_params(struct backup_request *request, const s
     request->params = is_json ? parse_object(body) : json_object_new_object();
     if (request->params == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the body is not a JSON object");
-    enum atl_code code = has_body && !is_json ? add_form(request, body->data, body->length, err) : ATL_OK;
-    if (code == ATL_OK && request->query != NULL)
-        code = add_form(request, request->query, strlen(request->query), err);
-    return code;
+    if (has_body && !is_json)
+        ATL_TRY(add_form(request, body->data, body->length, err));
+    if (request->query != NULL)
+        ATL_TRY(add_form(request, request->query, strlen(request->query), err));
+    return ATL_OK;
 }
 
 static void record_fault(struct backup_request *request, const char *name, const char *why)

@@ -58,16 +58,13 @@ enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settin
     struct atl_retention retention;
     if (settings == NULL)
         return ATL_OK;
-    enum atl_code code = check_schedule(settings->gc_schedule, "gc-schedule", err);
-    if (code == ATL_OK)
-        code = check_schedule(settings->verify_schedule, "verify-schedule", err);
-    if (code == ATL_OK)
-        code = check_schedule(settings->prune_schedule, "prune-schedule", err);
-    if (code == ATL_OK)
-        code = atl_retention_parse(settings->prune_backups, &retention, err);
-    if (code == ATL_OK && settings->prune_schedule != NULL && settings->prune_backups == NULL)
-        code = atl_fail(err, ATL_E_INVALID, "prune-backups", "prune-schedule needs prune-backups");
-    return code;
+    ATL_TRY(check_schedule(settings->gc_schedule, "gc-schedule", err));
+    ATL_TRY(check_schedule(settings->verify_schedule, "verify-schedule", err));
+    ATL_TRY(check_schedule(settings->prune_schedule, "prune-schedule", err));
+    ATL_TRY(atl_retention_parse(settings->prune_backups, &retention, err));
+    if (settings->prune_schedule != NULL && settings->prune_backups == NULL)
+        return atl_fail(err, ATL_E_INVALID, "prune-backups", "prune-schedule needs prune-backups");
+    return ATL_OK;
 }
 
 enum atl_code backup_check_sync(const Atoll__Datastore__V1__SyncSettings *settings, const char *direction,
@@ -78,8 +75,8 @@ enum atl_code backup_check_sync(const Atoll__Datastore__V1__SyncSettings *settin
         return ATL_OK;
     if (settings->resync_corrupt && direction != NULL && strcmp(direction, "push") == 0)
         return atl_fail(err, ATL_E_INVALID, "resync-corrupt", "resync-corrupt works only with a pull");
-    enum atl_code code = check_schedule(settings->schedule, "schedule", err);
-    return code == ATL_OK ? backup_filter_apply(settings->group_filter, "vm/100", &passes, err) : code;
+    ATL_TRY(check_schedule(settings->schedule, "schedule", err));
+    return backup_filter_apply(settings->group_filter, "vm/100", &passes, err);
 }
 
 static bool is_setting(const struct atl_message *table, const char *name)

@@ -106,9 +106,7 @@ enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *setting
         struct backup_sync_list from = take_group(&source, first);
         struct backup_sync_list to = take_group(&target, first);
         bool passes = false;
-        enum atl_code code = backup_filter_apply(settings->group_filter, group, &passes, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(backup_filter_apply(settings->group_filter, group, &passes, err));
         if (passes)
             plan_copies(settings, from, to);
         if (passes && settings->resync_corrupt)

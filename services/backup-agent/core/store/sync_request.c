@@ -74,16 +74,13 @@ enum atl_code backup_sync_from_request(struct backup_request *request, const cha
     pb_datastore_sync_set_store(sync, backup_param_need_text(request, "store"));
     pb_datastore_sync_set_remote(sync, backup_param_need_text(request, "remote"));
     sync->settings = read_settings(request);
-    enum atl_code code = backup_params_check(request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(request, err));
     if (unbuilt != NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, unbuilt, "the option '%s' is not implemented", unbuilt);
     if (!parse_rate(rate, &request->arena, &kib_s))
         return atl_fail(err, ATL_E_INVALID, rate_name, "%s must be a size such as 10MiB", rate_name);
     pb_datastore_sync_settings_set_rate(sync->settings, kib_s);
-    code = backup_check_sync(sync->settings, direction, err);
-    if (code == ATL_OK)
-        *ret_sync = sync;
-    return code;
+    ATL_TRY(backup_check_sync(sync->settings, direction, err));
+    *ret_sync = sync;
+    return ATL_OK;
 }

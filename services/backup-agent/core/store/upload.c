@@ -74,11 +74,8 @@ static enum atl_code begin_fixed(struct backup_upload *upload, struct backup_req
     struct atl_pbs_digest wanted = {0};
     if (reused)
         wanted = backup_param_need_digest(request, "reuse-csum");
-    enum atl_code code = backup_params_check(request, err);
-    if (code == ATL_OK)
-        code = count_entries(upload, size / ATL_PBS_CHUNK_BYTES, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(request, err));
+    ATL_TRY(count_entries(upload, size / ATL_PBS_CHUNK_BYTES, err));
     if (!reused)
         return atl_pbs_index_init_fixed(index, size, ATL_PBS_CHUNK_BYTES, err);
     struct atl_pbs_digest csum = atl_pbs_index_csum(index);
@@ -103,13 +100,10 @@ enum atl_code backup_upload_open(struct backup_upload *upload, struct backup_req
         slot++;
     if (slot == BACKUP_OPEN_INDEXES_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%d indexes are already open", BACKUP_OPEN_INDEXES_MAX);
-    enum atl_code code = backup_params_check(request, err);
-    if (code == ATL_OK)
-        code = check_name(upload, name, fixed ? ATL_PBS_FILE_FIXED : ATL_PBS_FILE_DYNAMIC, err);
-    if (code == ATL_OK && fixed)
-        code = begin_fixed(upload, request, previous != NULL, &index, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(request, err));
+    ATL_TRY(check_name(upload, name, fixed ? ATL_PBS_FILE_FIXED : ATL_PBS_FILE_DYNAMIC, err));
+    if (fixed)
+        ATL_TRY(begin_fixed(upload, request, previous != NULL, &index, err));
     struct backup_open_index *open = atl_new0(struct backup_open_index);
     (void)atl_copy(open->name, sizeof open->name, name); /* checked by check_name() */
     open->reused = previous != NULL;
@@ -125,9 +119,7 @@ enum atl_code backup_upload_find(struct backup_upload *upload, struct backup_req
                                  size_t *ret_slot, struct atl_error *err)
 {
     uint64_t slot = backup_param_need_number(request, "wid") - 1;
-    enum atl_code code = backup_params_check(request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(request, err));
     if (slot >= BACKUP_OPEN_INDEXES_MAX || upload->open[slot] == NULL ||
         upload->open[slot]->index.fixed != fixed)
         return atl_fail(err, ATL_E_INVALID, "wid", "no %s index is open with this wid",
@@ -154,8 +146,8 @@ static enum atl_code append_entry(struct backup_upload *upload, struct atl_pbs_i
         if (offset != index->size)
             return atl_fail(err, ATL_E_INVALID, "offset-list",
                             "offset %" PRIu64 " does not continue the stream", offset);
-        enum atl_code code = count_entries(upload, 1, err);
-        return code == ATL_OK ? atl_pbs_index_append(index, &digest, size, err) : code;
+        ATL_TRY(count_entries(upload, 1, err));
+        return atl_pbs_index_append(index, &digest, size, err);
     }
     size_t position = atl_pbs_index_find(index, offset);
     if (position >= index->count || atl_pbs_index_start(index, position) != offset ||
@@ -170,9 +162,7 @@ enum atl_code backup_upload_append(struct backup_upload *upload, struct backup_r
                                    struct atl_error *err)
 {
     size_t slot = 0;
-    enum atl_code code = backup_upload_find(upload, request, fixed, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_upload_find(upload, request, fixed, &slot, err));
     struct json_object *digests = json_object_object_get(request->params, "digest-list");
     struct json_object *offsets = json_object_object_get(request->params, "offset-list");
     if (!json_object_is_type(digests, json_type_array) || !json_object_is_type(offsets, json_type_array) ||
@@ -180,6 +170,7 @@ enum atl_code backup_upload_append(struct backup_upload *upload, struct backup_r
         return atl_fail(err, ATL_E_INVALID, "digest-list",
                         "digest-list and offset-list must be JSON arrays of the same length");
     struct backup_open_index *open = upload->open[slot];
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < json_object_array_length(digests); i++) {
         code = append_entry(upload, &open->index, json_object_array_get_idx(digests, i),
                             json_object_array_get_idx(offsets, i), err);
@@ -195,9 +186,7 @@ enum atl_code backup_upload_close(struct backup_upload *upload, struct backup_re
     uint64_t size = backup_param_need_number(request, "size");
     struct atl_pbs_digest wanted = backup_param_need_digest(request, "csum");
     size_t slot = 0;
-    enum atl_code code = backup_upload_find(upload, request, fixed, &slot, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_upload_find(upload, request, fixed, &slot, err));
     struct backup_open_index *open = upload->open[slot];
     if (count != open->appended)
         return atl_fail(err, ATL_E_INVALID, "chunk-count", "%" PRIu64 " chunks were appended, not %" PRIu64,
@@ -220,11 +209,8 @@ enum atl_code backup_upload_close(struct backup_upload *upload, struct backup_re
 enum atl_code backup_upload_add_blob(struct backup_upload *upload, const char *name,
                                      const struct atl_buf *blob, struct atl_error *err)
 {
-    enum atl_code code = check_name(upload, name, ATL_PBS_FILE_BLOB, err);
-    if (code == ATL_OK)
-        code = atl_pbs_blob_check(blob->data, blob->length, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_name(upload, name, ATL_PBS_FILE_BLOB, err));
+    ATL_TRY(atl_pbs_blob_check(blob->data, blob->length, NULL, err));
     struct atl_pbs_digest csum = atl_pbs_digest_of(NULL, blob->data, blob->length);
     add_file(upload, name, blob->length, &csum);
     upload->name_count++;

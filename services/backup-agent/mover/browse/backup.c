@@ -39,12 +39,10 @@ static enum atl_code unpack_archive(const struct backup_browse *browse, struct a
 static enum atl_code open_vma(struct backup_browse *browse, struct atl_error *err)
 {
     bool is_compressed = browse->files.plain_archive >= 0;
-    enum atl_code code = is_compressed ? unpack_archive(browse, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = atl_vma_image_open(is_compressed ? browse->files.plain_archive : browse->files.archive,
-                                  &browse->vma, err);
-    if (code != ATL_OK)
-        return code;
+    if (is_compressed)
+        ATL_TRY(unpack_archive(browse, err));
+    ATL_TRY(atl_vma_image_open(is_compressed ? browse->files.plain_archive : browse->files.archive,
+                               &browse->vma, err));
     browse->parts = atl_arena_array(&browse->arena, struct backup_browse_part, ATL_VMA_SLOTS);
     for (unsigned int i = 0; i < ATL_VMA_SLOTS; i++) {
         const struct atl_vma_device *device = &atl_vma_image_header(browse->vma)->devices[i];
@@ -79,12 +77,10 @@ void backup_browse_read_parts(struct backup_browse *browse)
 
 static enum atl_code open_snapshot(struct backup_browse *browse, struct atl_error *err)
 {
-    enum atl_code code = atl_pbs_place_init(&browse->place, browse->message, err);
-    if (code == ATL_OK)
-        code = connect_reader(browse, err);
-    if (code == ATL_OK)
-        backup_browse_read_parts(browse);
-    return code;
+    ATL_TRY(atl_pbs_place_init(&browse->place, browse->message, err));
+    ATL_TRY(connect_reader(browse, err));
+    backup_browse_read_parts(browse);
+    return ATL_OK;
 }
 
 enum atl_code backup_browse_open(struct backup_browse *browse, struct atl_error *err)
@@ -109,10 +105,10 @@ static enum atl_code read_snapshot(struct backup_browse *browse, struct backup_b
                                    uint64_t offset, void *bytes, size_t size, struct atl_error *err)
 {
     static const struct atl_pbs_view_options options = {.read_ahead = 2};
-    enum atl_code code = connect_reader(browse, err);
-    if (code == ATL_OK && !part->view)
-        code = atl_pbs_view_open(browse->reader, part->name, &options, &part->view, err);
-    return code == ATL_OK ? atl_pbs_view_read(part->view, offset, bytes, size, err) : code;
+    ATL_TRY(connect_reader(browse, err));
+    if (!part->view)
+        ATL_TRY(atl_pbs_view_open(browse->reader, part->name, &options, &part->view, err));
+    return atl_pbs_view_read(part->view, offset, bytes, size, err);
 }
 
 enum atl_code backup_browse_read(struct backup_browse *browse, struct backup_browse_part *part,

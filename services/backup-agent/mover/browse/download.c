@@ -88,11 +88,10 @@ static enum atl_code write_bytes(struct download_op *op, const void *bytes, size
 static enum atl_code fill_hole(struct download_op *op, uint64_t end, struct atl_error *err)
 {
     static const char zeros[PIECE_BYTES];
-    enum atl_code code = ATL_OK;
-    while (op->written < end && code == ATL_OK)
-        code =
-            write_bytes(op, zeros, end - op->written < sizeof zeros ? end - op->written : sizeof zeros, err);
-    return code;
+    while (op->written < end)
+        ATL_TRY(
+            write_bytes(op, zeros, end - op->written < sizeof zeros ? end - op->written : sizeof zeros, err));
+    return ATL_OK;
 }
 
 static enum atl_code on_content(void *user, uint64_t offset, const void *bytes, size_t size,
@@ -101,8 +100,8 @@ static enum atl_code on_content(void *user, uint64_t offset, const void *bytes, 
     struct download_op *op = user;
     if (offset < op->written || offset > op->size || size > op->size - offset)
         return atl_fail(err, ATL_E_INVALID, NULL, "the backup is damaged: a file has data outside its size");
-    enum atl_code code = fill_hole(op, offset, err);
-    return code == ATL_OK && size > 0 ? write_bytes(op, bytes, size, err) : code;
+    ATL_TRY(fill_hole(op, offset, err));
+    return size > 0 ? write_bytes(op, bytes, size, err) : ATL_OK;
 }
 
 static struct archive_entry *make_header(const struct atl_pxar_entry *entry, const char *name)
@@ -170,10 +169,8 @@ static enum atl_code on_entry(void *user, const struct atl_pxar_entry *entry, st
 {
     struct download_op *op = user;
     bool is_link = entry->kind == ATL_PXAR_HARDLINK, is_top = strcmp(entry->path, op->download->path) == 0;
-    enum atl_code code =
-        op->is_open ? ATL_OK : open_stream(op, is_top && (is_link || entry->kind == ATL_PXAR_FILE), err);
-    if (code != ATL_OK)
-        return code;
+    if (!op->is_open)
+        ATL_TRY(open_stream(op, is_top && (is_link || entry->kind == ATL_PXAR_FILE), err));
     if (op->entry_count++ > 0 && !op->archive)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the backup has several files with this name; download the folder");
@@ -196,16 +193,18 @@ static int compare_links(const void *a, const void *b)
 
 static enum atl_code copy_spool(struct download_op *op, const char *name, struct atl_error *err)
 {
-    enum atl_code code = begin_entry(op, &op->spooled, name, err);
-    while (code == ATL_OK && op->written < op->size) {
+    ATL_TRY(begin_entry(op, &op->spooled, name, err));
+    while (op->written < op->size) {
         char piece[PIECE_BYTES];
         ssize_t size = pread(op->browse->files.spool, piece, sizeof piece, (off_t)op->written);
         if (size < 0)
             return atl_fail(err, ATL_E_IO, NULL, "cannot read a temporary file: %s", strerror(errno));
-        code =
-            size > 0 ? on_content(op, op->written, piece, (size_t)size, err) : fill_hole(op, op->size, err);
+        if (size > 0)
+            ATL_TRY(on_content(op, op->written, piece, (size_t)size, err));
+        else
+            ATL_TRY(fill_hole(op, op->size, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Writes a copy of the spooled file for each link to it. */
@@ -255,12 +254,11 @@ static enum atl_code copy_links(struct download_op *op, struct atl_error *err)
     for (size_t i = 0; i < op->link_count; i++)
         if (i == 0 || compare_links(&op->links[i - 1], &op->links[i]) != 0)
             targets[count++] = op->links[i].target;
-    enum atl_code code = op->download->tree->walk(op->browse, targets, count, &sink, err);
-    if (code == ATL_OK)
-        code = flush_spool(op, err);
-    if (code == ATL_OK && op->links_done != op->link_count)
+    ATL_TRY(op->download->tree->walk(op->browse, targets, count, &sink, err));
+    ATL_TRY(flush_spool(op, err));
+    if (op->links_done != op->link_count)
         return atl_fail(err, ATL_E_INVALID, NULL, "the backup is damaged: a hard link has no unique target");
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code send_selection(struct download_op *op, struct atl_error *err)

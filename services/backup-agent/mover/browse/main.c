@@ -139,9 +139,7 @@ static enum atl_code open_output(void *user, const char *filename, struct atl_er
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLEANUP(atl_stream_server_close) struct atl_stream_server *server = NULL;
     struct atl_stream_offer offer;
-    enum atl_code code = atl_stream_listen(output->address, &server, &offer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_stream_listen(output->address, &server, &offer, err));
     Atoll__Backup__V1__BrowseReply reply = pb_backup_browse_reply();
     reply.download = pb_backup_file_download_reply_new(&arena);
     reply.download->filename = atl_arena_strdup(&arena, filename);
@@ -181,13 +179,10 @@ static enum atl_code serve_request(const Atoll__Backup__V1__BrowseRequest *reque
                                    struct atl_error *err)
 {
     const char *path = "";
-    enum atl_code code = backup_browse_path_decode(request->filepath, arena, &path, err);
-    if (code == ATL_OK)
-        code = backup_browse_open(&browse, err);
-    if (code != ATL_OK)
-        return code;
-    code = request->download ? download_files(path, request->tar, address, err)
-                             : list_files(path, arena, reply, err);
+    ATL_TRY(backup_browse_path_decode(request->filepath, arena, &path, err));
+    ATL_TRY(backup_browse_open(&browse, err));
+    enum atl_code code = request->download ? download_files(path, request->tar, address, err)
+                                           : list_files(path, arena, reply, err);
     pthread_mutex_lock(&browse.lock);
     if (browse.read_error.code != ATL_OK) { /* the VM saw only an I/O error, and may have cached it */
         *err = browse.read_error;

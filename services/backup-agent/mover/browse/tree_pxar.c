@@ -66,14 +66,14 @@ static enum atl_code send_entry(const struct archive *archive, const struct atl_
     struct atl_pxar_entry outer = *entry;
     outer.path = path;
     outer.link = target ? target : entry->link;
-    enum atl_code code = sink->add(sink->user, &outer, err);
+    ATL_TRY(sink->add(sink->user, &outer, err));
     size_t size = outer.kind == ATL_PXAR_FILE ? PIECE_BYTES : 0;
-    for (uint64_t offset = 0; code == ATL_OK && size > 0; offset += size) {
-        code = atl_pxar_read(archive->reader, piece, PIECE_BYTES, &size, err);
-        if (code == ATL_OK && size > 0)
-            code = sink->write(sink->user, offset, piece, size, err);
+    for (uint64_t offset = 0; size > 0; offset += size) {
+        ATL_TRY(atl_pxar_read(archive->reader, piece, PIECE_BYTES, &size, err));
+        if (size > 0)
+            ATL_TRY(sink->write(sink->user, offset, piece, size, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code walk_paths(struct backup_browse *browse, const char *const *paths, size_t count,

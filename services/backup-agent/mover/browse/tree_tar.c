@@ -103,11 +103,12 @@ static enum atl_code load_index(struct backup_browse *browse, struct atl_error *
 static enum atl_code list_folder(struct backup_browse *browse, struct backup_browse_listing *listing,
                                  struct atl_error *err)
 {
-    enum atl_code code = browse->tar_index ? ATL_OK : load_index(browse, err);
+    if (!browse->tar_index)
+        ATL_TRY(load_index(browse, err));
     const struct backup_browse_tar_index *index = browse->tar_index;
     const char *last = NULL;
     bool exists = *listing->folder == '\0';
-    for (size_t i = 0; i < index->count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < index->count; i++) {
         const struct member *member = &index->members[i];
         const char *rest = backup_browse_path_below(member->path, listing->folder);
         exists |= rest && (*rest || member->kind == ATL_PXAR_FOLDER);
@@ -118,9 +119,9 @@ static enum atl_code list_folder(struct backup_browse *browse, struct backup_bro
         if (strchr(rest, '/')) /* the archive has no entry for this folder */
             entry = (struct atl_pxar_entry){.kind = ATL_PXAR_FOLDER};
         last = atl_arena_strndup(listing->arena, rest, strcspn(rest, "/"));
-        code = backup_browse_listing_add(listing, last, &entry, err);
+        ATL_TRY(backup_browse_listing_add(listing, last, &entry, err));
     }
-    return code == ATL_OK && !exists ? ATL_E_ABSENT : code;
+    return !exists ? ATL_E_ABSENT : ATL_OK;
 }
 
 static enum atl_code walk_paths(struct backup_browse *browse, const char *const *paths, size_t count,

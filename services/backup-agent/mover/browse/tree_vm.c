@@ -36,9 +36,8 @@ static void exchange_done(struct exchange *exchange)
 static enum atl_code send_request(struct backup_browse *browse, struct exchange *exchange, const char *verb,
                                   const char *path, struct atl_error *err)
 {
-    enum atl_code code = browse->vm ? ATL_OK : backup_browse_vm_start(browse, err);
-    if (code != ATL_OK)
-        return code;
+    if (!browse->vm)
+        ATL_TRY(backup_browse_vm_start(browse, err));
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_pbs_digest random;
     atl_random_bytes_or_abort(&random, sizeof random);
@@ -160,10 +159,9 @@ static enum atl_code walk_path(struct backup_browse *browse, const char *path,
 static enum atl_code walk_paths(struct backup_browse *browse, const char *const *paths, size_t count,
                                 const struct backup_browse_sink *sink, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < count && code == ATL_OK; i++)
-        code = walk_path(browse, paths[i], sink, err);
-    return code;
+    for (size_t i = 0; i < count; i++)
+        ATL_TRY(walk_path(browse, paths[i], sink, err));
+    return ATL_OK;
 }
 
 const struct backup_browse_tree backup_browse_vm_tree = {list_folder, walk_paths};

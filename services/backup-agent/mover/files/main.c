@@ -33,10 +33,10 @@ static enum atl_code describe_backup(const struct atl_pbs_place *place, struct a
 {
     ATL_BUF_AT_EXIT struct atl_buf config = {0};
     ATL_BUF_AT_EXIT struct atl_buf firewall = {0};
-    enum atl_code code = place != NULL ? backup_files_describe_snapshot(place, &config, &firewall, err)
-                                       : backup_files_describe_archive(FIRST_FD, &config, &firewall, err);
-    if (code != ATL_OK)
-        return code;
+    if (place != NULL)
+        ATL_TRY(backup_files_describe_snapshot(place, &config, &firewall, err));
+    else
+        ATL_TRY(backup_files_describe_archive(FIRST_FD, &config, &firewall, err));
     if (config.data == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "it does not contain the configuration of a container");
     if (config.length > BACKUP_FILES_TEXT_MAX || firewall.length > BACKUP_FILES_TEXT_MAX)
@@ -61,9 +61,7 @@ static enum atl_code run_job(const Atoll__Backup__V1__FilesJob *job, bool *has_r
     }
     ATL_PBS_PLACE_AT_EXIT struct atl_pbs_place place = {0};
     (void)signal(SIGPIPE, SIG_IGN);
-    enum atl_code code = atl_pbs_place_init(&place, job->place, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_place_init(&place, job->place, err));
     if (is_backup)
         return backup_files_write_snapshot(job, &place, FIRST_FD, has_reused, err);
     return is_restore ? backup_files_read_snapshot(&place, job->live, FIRST_FD, err)

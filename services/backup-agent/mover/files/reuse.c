@@ -41,14 +41,12 @@ static enum atl_code copy_range(struct atl_pbs_view *view, uint64_t start, uint6
                                 struct atl_pxar_sink sink, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT uint8_t *buffer = atl_realloc(NULL, BACKUP_FILES_BUFFER_BYTES);
-    enum atl_code code = ATL_OK;
-    for (uint64_t at = start; code == ATL_OK && at < end; at += BACKUP_FILES_BUFFER_BYTES) {
+    for (uint64_t at = start; at < end; at += BACKUP_FILES_BUFFER_BYTES) {
         const size_t size = end - at < BACKUP_FILES_BUFFER_BYTES ? end - at : BACKUP_FILES_BUFFER_BYTES;
-        code = atl_pbs_view_read(view, at, buffer, size, err);
-        if (code == ATL_OK)
-            code = sink.write(sink.user, buffer, size, err);
+        ATL_TRY(atl_pbs_view_read(view, at, buffer, size, err));
+        ATL_TRY(sink.write(sink.user, buffer, size, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code backup_files_reuse_send(const struct backup_files_reuse *reuse, int stream_fd,
@@ -59,10 +57,9 @@ enum atl_code backup_files_reuse_send(const struct backup_files_reuse *reuse, in
     const uint64_t size = reuse->index != NULL ? atl_pbs_view_index(reuse->stamps)->size : 0;
     /* The stored records end with the mark too, so that their stream is never empty. */
     const uint64_t count = size >= sizeof end ? size / sizeof end - 1 : 0;
-    enum atl_code code = copy_range(reuse->stamps, 0, count * sizeof end, atl_file_stream_sink(out), err);
-    if (code == ATL_OK)
-        code = atl_file_stream_write(out, end, sizeof end, err);
-    return code == ATL_OK ? atl_file_stream_flush(out, err) : code;
+    ATL_TRY(copy_range(reuse->stamps, 0, count * sizeof end, atl_file_stream_sink(out), err));
+    ATL_TRY(atl_file_stream_write(out, end, sizeof end, err));
+    return atl_file_stream_flush(out, err);
 }
 
 static enum atl_code write_stream(void *user, const void *bytes, size_t size, struct atl_error *err)
@@ -89,11 +86,9 @@ enum atl_code backup_files_reuse_flush(struct backup_files_reuse *reuse, struct 
     const size_t last = atl_pbs_index_find(reuse->index, end); /* the first chunk that is not whole */
     if (first >= last)
         return copy_range(reuse->payload, start, end, sink, err);
-    enum atl_code code = copy_range(reuse->payload, start, chunk_start(reuse->index, first), sink, err);
-    if (code == ATL_OK)
-        code = atl_pbs_stream_splice(stream, reuse->index, first, last - first, err);
-    return code == ATL_OK ? copy_range(reuse->payload, chunk_start(reuse->index, last), end, sink, err)
-                          : code;
+    ATL_TRY(copy_range(reuse->payload, start, chunk_start(reuse->index, first), sink, err));
+    ATL_TRY(atl_pbs_stream_splice(stream, reuse->index, first, last - first, err));
+    return copy_range(reuse->payload, chunk_start(reuse->index, last), end, sink, err);
 }
 
 enum atl_code backup_files_reuse_add(struct backup_files_reuse *reuse, struct atl_pbs_stream *stream,

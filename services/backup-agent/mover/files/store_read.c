@@ -32,12 +32,12 @@ enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place, 
                                              struct atl_buf *firewall, struct atl_error *err)
 {
     ATL_CLEANUP(read_op_done) struct read_op op = {0};
-    enum atl_code code = atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err);
-    if (code == ATL_OK && has_file(&op, BACKUP_FILES_CONFIG))
-        code = atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_CONFIG, config, err);
-    if (code == ATL_OK && has_file(&op, BACKUP_FILES_FIREWALL))
-        code = atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_FIREWALL, firewall, err);
-    return code;
+    ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err));
+    if (has_file(&op, BACKUP_FILES_CONFIG))
+        ATL_TRY(atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_CONFIG, config, err));
+    if (has_file(&op, BACKUP_FILES_FIREWALL))
+        ATL_TRY(atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_FIREWALL, firewall, err));
+    return ATL_OK;
 }
 
 static enum atl_code read_view(void *user, uint64_t offset, void *bytes, size_t size, struct atl_error *err)
@@ -67,7 +67,8 @@ static struct atl_pxar_entry convert_entry(struct read_op *op, const struct atl_
 static enum atl_code copy_entry(struct atl_pxar_reader *reader, struct atl_pxar_entry entry,
                                 struct atl_pxar_writer *writer, uint8_t *buffer, struct atl_error *err)
 {
-    enum atl_code code = atl_pxar_add(writer, &entry, err);
+    ATL_TRY(atl_pxar_add(writer, &entry, err));
+    enum atl_code code = ATL_OK;
     for (uint64_t done = 0; code == ATL_OK && done < entry.size && !entry.is_reference;) {
         size_t size = 0;
         code = atl_pxar_read(reader, buffer, BACKUP_FILES_BUFFER_BYTES, &size, err);
@@ -116,9 +117,7 @@ static enum atl_code read_piece(const struct read_op *op, const struct atl_file_
         return atl_fail(err, ATL_E_LIMIT, NULL, "the request for a file's content is too large");
     if (request->position == 0) {
         atl_pxar_payload_header(ATL_PXAR_PAYLOAD_FILE, request->file_bytes, expected);
-        enum atl_code code = atl_pbs_view_read(view, request->payload_offset, buffer, sizeof expected, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_pbs_view_read(view, request->payload_offset, buffer, sizeof expected, err));
         if (memcmp(buffer, expected, sizeof expected) != 0)
             return atl_fail(err, ATL_E_INVALID, NULL,
                             "the archive is damaged: the content of a file is missing");
@@ -131,13 +130,13 @@ static enum atl_code answer_requests(struct read_op *op, int stream_fd, struct a
 {
     ATL_FREE_AT_EXIT uint8_t *buffer = atl_realloc(NULL, ATL_FILE_STREAM_PIECE_BYTES);
     struct atl_file_request request;
-    enum atl_code code = atl_pbs_view_open(op->reader, payload_name(op), NULL, &op->urgent, err);
-    while (code == ATL_OK && atl_read_all(stream_fd, &request, sizeof request) == (ssize_t)sizeof request) {
-        code = read_piece(op, &request, buffer, err);
-        if (code == ATL_OK && !atl_write_all(stream_fd, buffer, request.size))
-            code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, ATL_FILE_STREAM_ENDED);
+    ATL_TRY(atl_pbs_view_open(op->reader, payload_name(op), NULL, &op->urgent, err));
+    while (atl_read_all(stream_fd, &request, sizeof request) == (ssize_t)sizeof request) {
+        ATL_TRY(read_piece(op, &request, buffer, err));
+        if (!atl_write_all(stream_fd, buffer, request.size))
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, ATL_FILE_STREAM_ENDED);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code send_chunk(void *context, uint64_t offset, const void *data, size_t size,
@@ -155,12 +154,11 @@ enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool
                          .references_left = is_live ? ATL_FILE_STREAM_REFERENCES_MAX : 0};
     const struct atl_pbs_restore plain = {
         .name = BACKUP_FILES_PLAIN, .write = send_chunk, .in_order = true, .context = op.out};
-    enum atl_code code = atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err);
-    if (code == ATL_OK)
-        code = is_live || has_file(&op, BACKUP_FILES_METADATA)
-                   ? send_entries(&op, err)
-                   : atl_pbs_reader_restore(op.reader, &plain, NULL, err);
-    if (code == ATL_OK)
-        code = atl_file_stream_flush(op.out, err);
-    return code == ATL_OK && is_live ? answer_requests(&op, stream_fd, err) : code;
+    ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err));
+    if (is_live || has_file(&op, BACKUP_FILES_METADATA))
+        ATL_TRY(send_entries(&op, err));
+    else
+        ATL_TRY(atl_pbs_reader_restore(op.reader, &plain, NULL, err));
+    ATL_TRY(atl_file_stream_flush(op.out, err));
+    return is_live ? answer_requests(&op, stream_fd, err) : ATL_OK;
 }

@@ -50,10 +50,8 @@ static enum atl_code open_streams(struct write_op *op, const char *mode, struct 
         const bool has_contents = i == (is_split ? PAYLOAD : ARCHIVE);
         const struct atl_pbs_stream_options options = {
             .name = names[i], .average_chunk_bytes = has_contents ? 0 : SMALL_CHUNK_BYTES};
-        enum atl_code code =
-            names[i] != NULL ? atl_pbs_stream_open(op->backup, &options, &op->streams[i], err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (names[i] != NULL)
+            ATL_TRY(atl_pbs_stream_open(op->backup, &options, &op->streams[i], err));
     }
     op->writer = atl_pxar_writer_new(&(struct atl_pxar_sink){write_stream, op->streams[ARCHIVE]}, is_split);
     if (!is_split)
@@ -69,8 +67,8 @@ static enum atl_code add_header(struct write_op *op, enum atl_pxar_payload kind,
 {
     uint8_t header[ATL_PXAR_HEADER_SIZE];
     atl_pxar_payload_header(kind, size, header);
-    enum atl_code code = backup_files_reuse_flush(&op->reuse, op->streams[PAYLOAD], err);
-    return code == ATL_OK ? atl_pbs_stream_write(op->streams[PAYLOAD], header, sizeof header, err) : code;
+    ATL_TRY(backup_files_reuse_flush(&op->reuse, op->streams[PAYLOAD], err));
+    return atl_pbs_stream_write(op->streams[PAYLOAD], header, sizeof header, err);
 }
 
 /* The marks come from the previous stream too, so that its first and last chunks can stay whole. */
@@ -105,7 +103,9 @@ static enum atl_code add_content(struct write_op *op, const struct atl_pxar_entr
     if (entry->is_reference)
         return backup_files_reuse_add(&op->reuse, payload, entry->payload_offset,
                                       ATL_PXAR_HEADER_SIZE + entry->size, err);
-    enum atl_code code = payload != NULL ? add_header(op, ATL_PXAR_PAYLOAD_FILE, entry->size, err) : ATL_OK;
+    if (payload != NULL)
+        ATL_TRY(add_header(op, ATL_PXAR_PAYLOAD_FILE, entry->size, err));
+    enum atl_code code = ATL_OK;
     for (uint64_t done = 0; code == ATL_OK && done < entry->size;) {
         size_t size = 0;
         code = atl_pxar_read(op->reader, op->buffer, BACKUP_FILES_BUFFER_BYTES, &size, err);
@@ -123,14 +123,14 @@ static enum atl_code add_entry(struct write_op *op, const struct atl_pxar_entry 
     stored.stamp = (struct atl_key){0};
     stored.is_reference = op->streams[PAYLOAD] != NULL;
     stored.payload_offset = op->payload_size;
-    enum atl_code code = atl_pxar_add(op->writer, &stored, err);
-    if (code == ATL_OK && op->catalog != NULL)
-        code = atl_catalog_add(op->catalog, &stored, err);
-    if (code != ATL_OK || entry->kind != ATL_PXAR_FILE)
-        return code;
+    ATL_TRY(atl_pxar_add(op->writer, &stored, err));
+    if (op->catalog != NULL)
+        ATL_TRY(atl_catalog_add(op->catalog, &stored, err));
+    if (entry->kind != ATL_PXAR_FILE)
+        return ATL_OK;
     if (atl_key_is_set(entry->stamp))
-        code = add_stamp(op, entry->stamp, op->payload_size, err);
-    return code == ATL_OK ? add_content(op, entry, err) : code;
+        ATL_TRY(add_stamp(op, entry->stamp, op->payload_size, err));
+    return add_content(op, entry, err);
 }
 
 static enum atl_code add_entries(struct write_op *op, struct atl_error *err)

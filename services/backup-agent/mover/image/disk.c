@@ -274,10 +274,9 @@ enum atl_code backup_image_disk_read(const struct backup_image_disk *disk, uint6
     *ret_zero = disk->has_data != NULL && !disk->has_data[offset / BACKUP_IMAGE_CHUNK];
     if (*ret_zero)
         return ATL_OK;
-    enum atl_code code = backup_image_disk_peek(disk, offset, data, size, err);
-    if (code == ATL_OK)
-        trim_range(disk, offset, size);
-    return code;
+    ATL_TRY(backup_image_disk_peek(disk, offset, data, size, err));
+    trim_range(disk, offset, size);
+    return ATL_OK;
 }
 
 /* --- writing --- */

@@ -90,24 +90,23 @@ static enum atl_code open_disks(struct backup_image_job *job, struct atl_error *
     const Atoll__Backup__V1__ImageContents *contents = job->spec->contents;
     if (contents == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the job has no contents");
-    enum atl_code code = ATL_OK;
     job->disk_count = contents->n_disk;
     job->disks = atl_arena_array(&job->arena, struct backup_image_disk, job->disk_count + 1);
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
+    for (size_t i = 0; i < job->disk_count; i++) {
         job->disks[i].spec = contents->disk[i];
         job->total_bytes += contents->disk[i]->size_bytes;
-        code = backup_image_disk_open(&job->disks[i], err);
+        ATL_TRY(backup_image_disk_open(&job->disks[i], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code describe(struct backup_image_job *job, struct atl_error *err)
 {
     Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
-    enum atl_code code = job->archive >= 0 ? backup_image_vma_describe(job, &contents, err)
-                                           : backup_image_store_describe(job, &contents, err);
-    if (code != ATL_OK)
-        return code;
+    if (job->archive >= 0)
+        ATL_TRY(backup_image_vma_describe(job, &contents, err));
+    else
+        ATL_TRY(backup_image_store_describe(job, &contents, err));
     if (contents.config == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the backup has no configuration of a virtual machine");
     uint8_t *bytes = atl_arena_alloc(&job->arena, protobuf_c_message_get_packed_size(&contents.base));
@@ -124,9 +123,7 @@ static enum atl_code transfer(struct backup_image_job *job, struct atl_error *er
     } actions[] = {{"backup", backup_image_vma_write, backup_image_store_write},
                    {"restore", backup_image_vma_restore, backup_image_store_restore},
                    {"serve", backup_image_vma_serve, backup_image_store_serve}};
-    enum atl_code code = open_disks(job, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_disks(job, err));
     for (size_t i = 0; i < ATL_COUNT(actions); i++)
         if (is_action(job, actions[i].name))
             return job->archive >= 0 ? actions[i].archive(job, err) : actions[i].store(job, err);
@@ -144,13 +141,9 @@ static enum atl_code run_job(struct backup_image_job *job, struct atl_error *err
         return atl_fail(err, ATL_E_INVALID, NULL, "standard input has no job");
     if (job->spec->has_ionice)
         set_io_priority(job->spec->ionice);
-    enum atl_code code = open_archive(job, err);
-    if (code == ATL_OK)
-        code = drop_privileges(err);
-    if (code == ATL_OK)
-        code = end_with_parent(parent, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_archive(job, err));
+    ATL_TRY(drop_privileges(err));
+    ATL_TRY(end_with_parent(parent, err));
     return is_action(job, "describe") ? describe(job, err) : transfer(job, err);
 }
 

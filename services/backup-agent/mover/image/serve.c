@@ -62,17 +62,14 @@ enum atl_code backup_image_serve(const struct backup_image_job *job, backup_imag
     for (size_t i = 0; i < job->disk_count; i++) {
         const Atoll__Backup__V1__ImageDisk *disk = job->disks[i].spec;
         exports[i] = (struct atl_nbd_export){disk->has_fd ? NULL : disk->device, disk->size_bytes};
-        enum atl_code code = disk->has_fd ? restore_disk(&source, i, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (disk->has_fd)
+            ATL_TRY(restore_disk(&source, i, err));
     }
     (void)dprintf(STDOUT_FILENO, "ready\n");
     for (;;) {
         const int fd = accept4(job->spec->listener, NULL, NULL, SOCK_CLOEXEC);
         if (fd < 0)
             return atl_fail(err, ATL_E_IO, NULL, "cannot accept a connection of QEMU: %s", strerror(errno));
-        const enum atl_code code = atl_nbd_server_add(&server, fd, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_nbd_server_add(&server, fd, err));
     }
 }

@@ -75,18 +75,15 @@ static enum atl_code check_tail(const struct tail *tail, struct atl_error *err)
     for (size_t mapped = index->count, i = index->count; i-- > 0;) {
         const uint64_t start = atl_pbs_index_start(index, i);
         const size_t size = atl_pbs_index_length(index, i);
-        enum atl_code code = ATL_OK;
         if (tail->dirty[i])
             continue;
         if (i < mapped) {
             mapped = i / WINDOW_CHUNKS * WINDOW_CHUNKS;
-            code = backup_image_disk_map_range(tail->disk, atl_pbs_index_start(index, mapped), start + size,
-                                               has_data, err);
+            ATL_TRY(backup_image_disk_map_range(tail->disk, atl_pbs_index_start(index, mapped), start + size,
+                                                has_data, err));
         }
-        if (code == ATL_OK && has_data[i])
-            code = backup_image_disk_peek(tail->disk, start, data, size, err);
-        if (code != ATL_OK)
-            return code;
+        if (has_data[i])
+            ATL_TRY(backup_image_disk_peek(tail->disk, start, data, size, err));
         if (has_data[i] || size != digest_size)
             digest = atl_pbs_digest_of(tail->key, data, size);
         digest_size = size;
@@ -134,15 +131,11 @@ static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_ba
                                   .dirty_since = disk->spec->base_time,
                                   .progress = on_progress,
                                   .context = &transfer};
-    enum atl_code code = find_changes(job, backup, &(struct tail){.disk = disk, .key = key}, &image, err);
-    if (code == ATL_OK && image.dirty == NULL)
-        code = backup_image_disk_map(disk, &job->arena, err);
-    if (code == ATL_OK)
-        code = atl_pbs_backup_add_image(backup, &image, &written, err);
-    if (code == ATL_OK)
-        code = backup_image_disk_release(disk, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_changes(job, backup, &(struct tail){.disk = disk, .key = key}, &image, err));
+    if (image.dirty == NULL)
+        ATL_TRY(backup_image_disk_map(disk, &job->arena, err));
+    ATL_TRY(atl_pbs_backup_add_image(backup, &image, &written, err));
+    ATL_TRY(backup_image_disk_release(disk, err));
     backup_image_log("%s: %s, read %.1f of %.1f MiB, sent %.1f MiB", disk->spec->device,
                      written.incremental ? "incremental" : "full", mib(written.progress.done_bytes),
                      mib(image.size), mib(written.progress.transferred_bytes));
@@ -188,16 +181,15 @@ static enum atl_code open_reader(struct backup_image_job *job, struct atl_pbs_re
                                  struct atl_error *err)
 {
     struct atl_pbs_place *place = atl_arena_new(&job->arena, struct atl_pbs_place);
-    enum atl_code code = atl_pbs_place_init(place, job->spec->place, err);
-    if (code == ATL_OK)
-        code = atl_pbs_reader_open(place->client, &place->snapshot, place->key, ret_reader, err);
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
+    ATL_TRY(atl_pbs_place_init(place, job->spec->place, err));
+    ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, ret_reader, err));
+    for (size_t i = 0; i < job->disk_count; i++) {
         const char *name = index_name(job, &job->disks[i]);
         const struct atl_pbs_file *file = atl_pbs_manifest_find(atl_pbs_reader_manifest(*ret_reader), name);
         if (file == NULL || file->size != job->disks[i].spec->size_bytes)
-            code = atl_fail(err, ATL_E_CONFLICT, NULL, "%s has changed in the snapshot", name);
+            return atl_fail(err, ATL_E_CONFLICT, NULL, "%s has changed in the snapshot", name);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code read_text(struct atl_pbs_reader *reader, const char *name, struct atl_arena *arena,
@@ -218,13 +210,9 @@ enum atl_code backup_image_store_describe(struct backup_image_job *job,
 {
     struct atl_pbs_reader *reader = NULL;
     size_t capacity = 0;
-    enum atl_code code = open_reader(job, &reader, err);
-    if (code == ATL_OK)
-        code = read_text(reader, CONFIG_BLOB, &job->arena, &contents->config, err);
-    if (code == ATL_OK)
-        code = read_text(reader, FIREWALL_BLOB, &job->arena, &contents->firewall, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_reader(job, &reader, err));
+    ATL_TRY(read_text(reader, CONFIG_BLOB, &job->arena, &contents->config, err));
+    ATL_TRY(read_text(reader, FIREWALL_BLOB, &job->arena, &contents->firewall, err));
     const struct atl_pbs_manifest *manifest = atl_pbs_reader_manifest(reader);
     for (size_t i = 0; i < manifest->file_count; i++) {
         const struct atl_pbs_file *file = &manifest->files[i];
@@ -248,17 +236,18 @@ static enum atl_code write_chunk(void *context, uint64_t offset, const void *dat
         return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than the manifest says", disk->spec->device);
     if (data == NULL)
         return ATL_OK;
-    enum atl_code code = backup_image_disk_write(disk, offset, data, size, err);
-    if (code == ATL_OK && atl_fs_is_flush_due(&transfer->written_bytes, size))
-        code = backup_image_disk_flush(disk, err);
-    return code;
+    ATL_TRY(backup_image_disk_write(disk, offset, data, size, err));
+    if (atl_fs_is_flush_due(&transfer->written_bytes, size))
+        ATL_TRY(backup_image_disk_flush(disk, err));
+    return ATL_OK;
 }
 
 enum atl_code backup_image_store_restore(struct backup_image_job *job, struct atl_error *err)
 {
     struct atl_pbs_reader *reader = NULL;
     struct transfer transfer = {.job = job};
-    enum atl_code code = open_reader(job, &reader, err);
+    ATL_TRY(open_reader(job, &reader, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
         transfer.disk = &job->disks[i];
         const struct atl_pbs_restore restore = {.name = index_name(job, transfer.disk),
@@ -300,8 +289,8 @@ enum atl_code backup_image_store_serve(struct backup_image_job *job, struct atl_
     static const struct atl_pbs_view_options options = {.cache_chunks = 32, .read_ahead = 4};
     struct atl_pbs_reader *reader = NULL;
     struct atl_pbs_view **views = atl_arena_array(&job->arena, struct atl_pbs_view *, job->disk_count + 1);
-    enum atl_code code = open_reader(job, &reader, err);
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
-        code = atl_pbs_view_open(reader, index_name(job, &job->disks[i]), &options, &views[i], err);
-    return code == ATL_OK ? backup_image_serve(job, read_view, find_chunk, views, err) : code;
+    ATL_TRY(open_reader(job, &reader, err));
+    for (size_t i = 0; i < job->disk_count; i++)
+        ATL_TRY(atl_pbs_view_open(reader, index_name(job, &job->disks[i]), &options, &views[i], err));
+    return backup_image_serve(job, read_view, find_chunk, views, err);
 }

@@ -38,16 +38,12 @@ static enum atl_code open_reader(struct backup_image_job *job, struct reader **r
     uint8_t prefix[ATL_VMA_PREFIX];
     size_t size = 0;
     reader->job = job;
-    enum atl_code code = backup_image_stream_open(&reader->stream, job, false, err);
-    if (code == ATL_OK)
-        code = read_bytes(reader, prefix, sizeof prefix, NULL, err);
-    if (code == ATL_OK)
-        code = atl_vma_header_size(prefix, &size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_image_stream_open(&reader->stream, job, false, err));
+    ATL_TRY(read_bytes(reader, prefix, sizeof prefix, NULL, err));
+    ATL_TRY(atl_vma_header_size(prefix, &size, err));
     uint8_t *bytes = memcpy(atl_arena_alloc(&job->arena, size), prefix, sizeof prefix);
-    code = read_bytes(reader, bytes + sizeof prefix, size - sizeof prefix, NULL, err);
-    return code == ATL_OK ? atl_vma_header_read(bytes, size, &reader->header, err) : code;
+    ATL_TRY(read_bytes(reader, bytes + sizeof prefix, size - sizeof prefix, NULL, err));
+    return atl_vma_header_read(bytes, size, &reader->header, err);
 }
 
 static char *find_text(const struct atl_vma_header *header, const char *name, struct atl_arena *arena)
@@ -64,9 +60,7 @@ enum atl_code backup_image_vma_describe(struct backup_image_job *job,
 {
     struct reader *reader = NULL;
     size_t capacity = 0;
-    enum atl_code code = open_reader(job, &reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_reader(job, &reader, err));
     contents->config = find_text(&reader->header, BACKUP_IMAGE_CONFIG, &job->arena);
     contents->firewall = find_text(&reader->header, BACKUP_IMAGE_FIREWALL, &job->arena);
     for (size_t i = 1; i < ATL_VMA_SLOTS; i++) {
@@ -141,19 +135,13 @@ static enum atl_code restore_extents(struct reader *reader, struct atl_error *er
     for (;;) {
         struct atl_vma_extent extent = {0};
         bool is_end = false;
-        enum atl_code code = read_bytes(reader, bytes, ATL_VMA_EXTENT_HEAD, &is_end, err);
-        if (code == ATL_OK && is_end)
+        ATL_TRY(read_bytes(reader, bytes, ATL_VMA_EXTENT_HEAD, &is_end, err));
+        if (is_end)
             return atl_vma_coverage_check(&coverage, &reader->header, err);
-        if (code == ATL_OK)
-            code = atl_vma_extent_read(&reader->header, bytes, &extent, err);
-        if (code == ATL_OK)
-            code = atl_vma_coverage_add(&coverage, &reader->header, &extent, err);
-        if (code == ATL_OK)
-            code = read_bytes(reader, bytes, extent.data_size, NULL, err);
-        if (code == ATL_OK)
-            code = write_extent(reader, &extent, bytes, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_vma_extent_read(&reader->header, bytes, &extent, err));
+        ATL_TRY(atl_vma_coverage_add(&coverage, &reader->header, &extent, err));
+        ATL_TRY(read_bytes(reader, bytes, extent.data_size, NULL, err));
+        ATL_TRY(write_extent(reader, &extent, bytes, err));
         done_bytes += extent.count * ATL_VMA_CLUSTER;
         backup_image_progress(done_bytes, total_bytes);
         backup_image_throttle(reader->job, extent.data_size);
@@ -163,7 +151,8 @@ static enum atl_code restore_extents(struct reader *reader, struct atl_error *er
 enum atl_code backup_image_vma_restore(struct backup_image_job *job, struct atl_error *err)
 {
     struct reader *reader = NULL;
-    enum atl_code code = open_reader(job, &reader, err);
+    ATL_TRY(open_reader(job, &reader, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
         unsigned int id = 0;
         code = find_device(&reader->header, &job->disks[i], &id, err);
@@ -201,8 +190,8 @@ enum atl_code backup_image_vma_serve(struct backup_image_job *job, struct atl_er
 {
     struct served *served = atl_arena_new(&job->arena, struct served);
     served->ids = atl_arena_array(&job->arena, unsigned int, job->disk_count + 1);
-    enum atl_code code = atl_vma_image_open(job->archive, &served->image, err);
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
-        code = find_device(atl_vma_image_header(served->image), &job->disks[i], &served->ids[i], err);
-    return code == ATL_OK ? backup_image_serve(job, read_served, find_cluster, served, err) : code;
+    ATL_TRY(atl_vma_image_open(job->archive, &served->image, err));
+    for (size_t i = 0; i < job->disk_count; i++)
+        ATL_TRY(find_device(atl_vma_image_header(served->image), &job->disks[i], &served->ids[i], err));
+    return backup_image_serve(job, read_served, find_cluster, served, err);
 }

@@ -46,8 +46,8 @@ static enum atl_code write_header(struct writer *writer, struct atl_error *err)
     for (size_t i = 0; i < job->disk_count; i++)
         header->devices[i + 1] =
             (struct atl_vma_device){job->disks[i].spec->device, job->disks[i].spec->size_bytes};
-    enum atl_code code = atl_vma_header_write(header, &bytes, err);
-    return code == ATL_OK ? write_bytes(writer, bytes.data, bytes.length, err) : code;
+    ATL_TRY(atl_vma_header_write(header, &bytes, err));
+    return write_bytes(writer, bytes.data, bytes.length, err);
 }
 
 static enum atl_code write_extent(struct writer *writer, struct atl_error *err)
@@ -84,27 +84,23 @@ static enum atl_code write_chunk(struct writer *writer, size_t index, uint64_t o
 static enum atl_code write_disk(struct writer *writer, size_t index, struct atl_error *err)
 {
     struct backup_image_disk *disk = &writer->job->disks[index];
-    enum atl_code code = backup_image_disk_map(disk, &writer->job->arena, err);
-    for (uint64_t at = 0; code == ATL_OK && at < disk->spec->size_bytes; at += BACKUP_IMAGE_CHUNK)
-        code = write_chunk(writer, index, at, err);
-    return code == ATL_OK ? backup_image_disk_release(disk, err) : code;
+    ATL_TRY(backup_image_disk_map(disk, &writer->job->arena, err));
+    for (uint64_t at = 0; at < disk->spec->size_bytes; at += BACKUP_IMAGE_CHUNK)
+        ATL_TRY(write_chunk(writer, index, at, err));
+    return backup_image_disk_release(disk, err);
 }
 
 enum atl_code backup_image_vma_write(struct backup_image_job *job, struct atl_error *err)
 {
     struct writer *writer = atl_arena_new(&job->arena, struct writer);
     writer->job = job;
-    enum atl_code code = backup_image_stream_open(&writer->stream, job, true, err);
-    if (code == ATL_OK)
-        code = write_header(writer, err);
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++)
-        code = write_disk(writer, i, err);
-    if (code == ATL_OK)
-        code = write_extent(writer, err);
-    if (code == ATL_OK)
-        code = backup_image_stream_close(&writer->stream, err);
-    if (code == ATL_OK)
-        backup_image_log("the disks have %.1f MiB, of which %.1f MiB are not zero",
-                         (double)job->total_bytes / (1 << 20), (double)writer->stored_bytes / (1 << 20));
-    return code;
+    ATL_TRY(backup_image_stream_open(&writer->stream, job, true, err));
+    ATL_TRY(write_header(writer, err));
+    for (size_t i = 0; i < job->disk_count; i++)
+        ATL_TRY(write_disk(writer, i, err));
+    ATL_TRY(write_extent(writer, err));
+    ATL_TRY(backup_image_stream_close(&writer->stream, err));
+    backup_image_log("the disks have %.1f MiB, of which %.1f MiB are not zero",
+                     (double)job->total_bytes / (1 << 20), (double)writer->stored_bytes / (1 << 20));
+    return ATL_OK;
 }

@@ -177,10 +177,9 @@ static enum atl_code folder_settle(void *self, const char *session, const struct
     const struct folder *folder = self;
     if (digests->count > SINGLE_SYNCS_MAX)
         return sync_all(folder, err);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < digests->count; i++)
-        code = backup_path_sync(folder->fd, staged_path_of(session, &digests->items[i]).text, err);
-    return code;
+    for (size_t i = 0; i < digests->count; i++)
+        ATL_TRY(backup_path_sync(folder->fd, staged_path_of(session, &digests->items[i]).text, err));
+    return ATL_OK;
 }
 
 static enum atl_code folder_publish(void *self, const char *session, const struct atl_pbs_digest *digest,
@@ -199,10 +198,11 @@ static enum atl_code folder_flush(void *self, const struct backup_digests *diges
     const struct folder *folder = self;
     if (digests->count > SINGLE_SYNCS_MAX)
         return sync_all(folder, err);
-    enum atl_code code = digests->count > 0 ? backup_path_sync(folder->fd, ".", err) : ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < digests->count; i++)
-        code = backup_path_sync(folder->fd, prefix_of(&digests->items[i]).text, err);
-    return code;
+    if (digests->count > 0)
+        ATL_TRY(backup_path_sync(folder->fd, ".", err));
+    for (size_t i = 0; i < digests->count; i++)
+        ATL_TRY(backup_path_sync(folder->fd, prefix_of(&digests->items[i]).text, err));
+    return ATL_OK;
 }
 
 static void folder_discard(void *self, const char *session)
@@ -232,14 +232,14 @@ static enum atl_code folder_list(void *self, unsigned int prefix, backup_chunk_f
     struct atl_list names;
     char path[16];
     (void)snprintf(path, sizeof path, "%04x", prefix);
-    enum atl_code code = backup_folder_list(folder->fd, path, &arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++) {
+    ATL_TRY(backup_folder_list(folder->fd, path, &arena, &names, err));
+    for (size_t i = 0; i < names.count; i++) {
         struct atl_pbs_digest digest;
         int bad_number = 0;
         if (strncmp(names.items[i], path, 4) == 0 && parse_name(names.items[i], &digest, &bad_number))
             fn(&digest, bad_number, user);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code folder_remove(void *self, const struct atl_pbs_digest *digest, int bad_number,

@@ -19,14 +19,13 @@ enum atl_code backup_store_create(const char *path, struct atl_error *err)
     ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return backup_fail_errno(err, "open", path);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(folders); i++)
-        code = backup_folder_make(fd, folders[i], err);
+    for (size_t i = 0; i < ATL_COUNT(folders); i++)
+        ATL_TRY(backup_folder_make(fd, folders[i], err));
     const struct atl_fs_write_options options = {
         .folder_fd = &fd, .open_flags = O_CREAT, .mode = BACKUP_FILE_MODE};
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(files); i++)
-        code = atl_fs_write(files[i], "", 0, &options, err);
-    return code == ATL_OK ? backup_path_sync(fd, ".atoll", err) : code;
+    for (size_t i = 0; i < ATL_COUNT(files); i++)
+        ATL_TRY(atl_fs_write(files[i], "", 0, &options, err));
+    return backup_path_sync(fd, ".atoll", err);
 }
 
 enum atl_code backup_store_init(struct backup_store *store, const char *path, struct atl_error *err)
@@ -36,9 +35,7 @@ enum atl_code backup_store_init(struct backup_store *store, const char *path, st
         return atl_fail(err, ATL_E_IO, NULL, "cannot open the store '%s': %s", path, strerror(errno));
     if (!backup_path_exists(fd, BACKUP_EDIT_LOCK))
         return atl_fail(err, ATL_E_IO, NULL, "'%s' holds no store; is its file system mounted?", path);
-    enum atl_code code = backup_chunks_in_folder.open(fd, &store->chunks, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_chunks_in_folder.open(fd, &store->chunks, err));
     store->driver = &backup_chunks_in_folder;
     store->fd = ATL_STEAL_FD(fd);
     return ATL_OK;
@@ -171,8 +168,8 @@ static enum atl_code add_groups(const struct backup_store *store, const struct b
                                 struct atl_arena *arena, struct backup_refs *groups, struct atl_error *err)
 {
     struct atl_list ids;
-    enum atl_code code = list_in(store, scope->ns, scope->type, arena, &ids, err);
-    for (size_t i = 0; code == ATL_OK && i < ids.count; i++) {
+    ATL_TRY(list_in(store, scope->ns, scope->type, arena, &ids, err));
+    for (size_t i = 0; i < ids.count; i++) {
         struct backup_ref group = {.ns = scope->ns};
         if ((scope->id != NULL && strcmp(scope->id, ids.items[i]) != 0) ||
             atl_pbs_snapshot_init(&group.snapshot, scope->type, ids.items[i], 1, NULL) != ATL_OK)
@@ -180,7 +177,7 @@ static enum atl_code add_groups(const struct backup_store *store, const struct b
         groups->items = atl_arena_grow(arena, groups->items, groups->count, &groups->capacity, sizeof group);
         groups->items[groups->count++] = group;
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code backup_group_list(const struct backup_store *store, const struct backup_scope *scope,
@@ -189,15 +186,15 @@ enum atl_code backup_group_list(const struct backup_store *store, const struct b
 {
     struct atl_list names;
     *ret_groups = (struct backup_refs){0};
-    enum atl_code code = backup_namespace_list(store, scope, arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++) {
-        for (size_t k = 0; code == ATL_OK && k < ATL_COUNT(types); k++) {
+    ATL_TRY(backup_namespace_list(store, scope, arena, &names, err));
+    for (size_t i = 0; i < names.count; i++) {
+        for (size_t k = 0; k < ATL_COUNT(types); k++) {
             const struct backup_scope part = {.ns = names.items[i], .type = types[k], .id = scope->id};
             if (scope->type == NULL || strcmp(scope->type, types[k]) == 0)
-                code = add_groups(store, &part, arena, ret_groups, err);
+                ATL_TRY(add_groups(store, &part, arena, ret_groups, err));
         }
     }
-    return code;
+    return ATL_OK;
 }
 
 const char *backup_group_read(const struct backup_store *store, const struct backup_ref *group,
@@ -220,9 +217,8 @@ enum atl_code backup_group_write(const struct backup_store *store, const struct 
     atl_buf_printf(&bytes, "%s%s", text, strcmp(file, "owner") == 0 ? "\n" : "");
     if (bytes.length > BACKUP_NOTES_BYTES_MAX)
         return atl_fail(err, ATL_E_LIMIT, "notes", "the notes are longer than 64 KiB");
-    enum atl_code code =
-        backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){true, -1}, &lock_fd, err);
-    return code == ATL_OK ? backup_file_replace(store->fd, folder, file, &bytes, err) : code;
+    ATL_TRY(backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){true, -1}, &lock_fd, err));
+    return backup_file_replace(store->fd, folder, file, &bytes, err);
 }
 
 void backup_group_tidy(const struct backup_store *store, const struct backup_ref *group)

@@ -54,9 +54,8 @@ enum atl_code backup_folder_make(int fd, const char *path, struct atl_error *err
         bool made = mkdirat(fd, part, BACKUP_FOLDER_MODE) == 0;
         if (!made && errno != EEXIST)
             return backup_fail_errno(err, "create", part);
-        enum atl_code code = made ? backup_path_sync(fd, parent, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (made)
+            ATL_TRY(backup_path_sync(fd, parent, err));
         start = end + (path[end] == '/');
     }
     return ATL_OK;
@@ -93,9 +92,8 @@ enum atl_code backup_file_replace(int fd, const char *folder, const char *name, 
     ATL_FREE_AT_EXIT char *temporary = atl_format("%s/.%s.new", folder, name);
     const struct atl_fs_replace_options options = {
         .folder_fd = &fd, .temporary = temporary, .mode = BACKUP_FILE_MODE, .sync = true};
-    enum atl_code code =
-        atl_fs_replace(path, bytes->data != NULL ? bytes->data : "", bytes->length, &options, err);
-    return code == ATL_OK ? backup_path_sync(fd, folder, err) : code;
+    ATL_TRY(atl_fs_replace(path, bytes->data != NULL ? bytes->data : "", bytes->length, &options, err));
+    return backup_path_sync(fd, folder, err);
 }
 
 enum atl_code backup_path_lock(int fd, const char *path, struct backup_lock lock, int *ret_fd,

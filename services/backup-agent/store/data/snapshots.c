@@ -71,8 +71,8 @@ enum atl_code backup_snapshot_read_manifest(const struct backup_store *store, co
                                             struct atl_pbs_manifest *ret_manifest, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = backup_snapshot_read(store, ref, ATL_PBS_MANIFEST_BLOB, &bytes, err);
-    return code == ATL_OK ? atl_pbs_manifest_decode(bytes.data, bytes.length, ret_manifest, err) : code;
+    ATL_TRY(backup_snapshot_read(store, ref, ATL_PBS_MANIFEST_BLOB, &bytes, err));
+    return atl_pbs_manifest_decode(bytes.data, bytes.length, ret_manifest, err);
 }
 
 enum atl_code backup_file_check(const struct atl_pbs_file *file, const struct atl_buf *bytes,
@@ -98,15 +98,13 @@ static enum atl_code edit_manifest(const struct backup_store *store, const struc
     ATL_FREE_AT_EXIT char *folder = backup_snapshot_path(ref, NULL);
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = backup_snapshot_read_manifest(store, ref, &manifest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_snapshot_read_manifest(store, ref, &manifest, err));
     if (edit->notes != NULL)
         backup_marks_set_notes(&manifest, edit->notes);
     if (edit->verify_state != NULL || edit->unverify)
         backup_marks_set_verified(&manifest, edit->verify_state, edit->verify_upid);
-    code = atl_pbs_manifest_encode(&manifest, &bytes, err);
-    return code == ATL_OK ? backup_file_replace(store->fd, folder, ATL_PBS_MANIFEST_BLOB, &bytes, err) : code;
+    ATL_TRY(atl_pbs_manifest_encode(&manifest, &bytes, err));
+    return backup_file_replace(store->fd, folder, ATL_PBS_MANIFEST_BLOB, &bytes, err);
 }
 
 enum atl_code backup_snapshot_edit(const struct backup_store *store, const struct backup_ref *ref,
@@ -115,23 +113,20 @@ enum atl_code backup_snapshot_edit(const struct backup_store *store, const struc
     ATL_FREE_AT_EXIT char *folder = backup_snapshot_path(ref, NULL);
     ATL_FREE_AT_EXIT char *mark = backup_snapshot_path(ref, PROTECTED);
     ATL_CLOSE_AT_EXIT int lock_fd = -1;
-    enum atl_code code =
-        backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){true, -1}, &lock_fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){true, -1}, &lock_fd, err));
     if (!backup_snapshot_is_finished(store, ref))
         return fail_absent(folder, err);
     if (edit->log != NULL && has_file(store, ref, ATL_PBS_LOG_BLOB))
         return atl_fail(err, ATL_E_EXISTS, NULL, "snapshot '%s' already has a log", folder);
     if (edit->log != NULL)
-        code = backup_file_replace(store->fd, folder, ATL_PBS_LOG_BLOB, edit->log, err);
-    if (code == ATL_OK && (edit->notes != NULL || edit->verify_state != NULL || edit->unverify))
-        code = edit_manifest(store, ref, edit, err);
-    if (code == ATL_OK && edit->protect)
-        code = backup_file_replace(store->fd, folder, PROTECTED, &(const struct atl_buf){0}, err);
-    if (code == ATL_OK && edit->unprotect && unlinkat(store->fd, mark, 0) != 0 && errno != ENOENT)
-        code = backup_fail_errno(err, "remove", mark);
-    return code;
+        ATL_TRY(backup_file_replace(store->fd, folder, ATL_PBS_LOG_BLOB, edit->log, err));
+    if (edit->notes != NULL || edit->verify_state != NULL || edit->unverify)
+        ATL_TRY(edit_manifest(store, ref, edit, err));
+    if (edit->protect)
+        ATL_TRY(backup_file_replace(store->fd, folder, PROTECTED, &(const struct atl_buf){0}, err));
+    if (edit->unprotect && unlinkat(store->fd, mark, 0) != 0 && errno != ENOENT)
+        ATL_TRY(backup_fail_errno(err, "remove", mark));
+    return ATL_OK;
 }
 
 /* The rename must be durable before a garbage collection misses the snapshot and removes its chunks. */
@@ -164,9 +159,7 @@ enum atl_code backup_snapshot_remove(const struct backup_store *store, const str
     char name[BACKUP_UNIQUE_NAME_SIZE];
     backup_unique_name(name);
     ATL_FREE_AT_EXIT char *trash = atl_format(BACKUP_TRASH "/%s", name);
-    enum atl_code code = move_to_trash(store, ref, trash, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(move_to_trash(store, ref, trash, err));
     backup_store_note_garbage(store);
     backup_folder_remove(store->fd, trash);
     backup_group_tidy(store, ref);

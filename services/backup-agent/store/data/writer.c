@@ -73,8 +73,8 @@ static enum atl_code mark_bad(const struct backup_store *store, const struct atl
 {
     const struct atl_fs_write_options options = {
         .folder_fd = &store->fd, .open_flags = O_CREAT | O_APPEND, .mode = BACKUP_FILE_MODE};
-    enum atl_code code = store->driver->mark_bad(store->chunks, digest, err);
-    return code == ATL_OK ? atl_fs_write(BACKUP_BAD_TALLY, "\n", 1, &options, err) : code;
+    ATL_TRY(store->driver->mark_bad(store->chunks, digest, err));
+    return atl_fs_write(BACKUP_BAD_TALLY, "\n", 1, &options, err);
 }
 
 enum atl_code backup_chunk_recheck(const struct backup_store *store, struct backup_checker *checker,
@@ -97,10 +97,9 @@ static enum atl_code lock_group(struct backup_writer *writer, struct atl_error *
 {
     const struct backup_store *store = writer->store;
     ATL_FREE_AT_EXIT char *folder = backup_group_path(&writer->ref, NULL);
-    enum atl_code code = backup_namespace_need(store, writer->ref.ns, err);
-    if (code != ATL_OK)
-        return code;
-    code = ATL_E_ABSENT; /* another process may remove the empty group before we have the lock */
+    ATL_TRY(backup_namespace_need(store, writer->ref.ns, err));
+    enum atl_code code =
+        ATL_E_ABSENT; /* another process may remove the empty group before we have the lock */
     for (int attempt = 0; code == ATL_E_ABSENT && attempt < GROUP_ATTEMPTS; attempt++) {
         code = backup_folder_make(store->fd, folder, err);
         if (code == ATL_OK)
@@ -151,14 +150,10 @@ static enum atl_code open_session(struct backup_writer *writer, struct atl_error
     ATL_CLOSE_AT_EXIT int sweep_fd = -1;
     backup_unique_name(writer->session);
     writer->folder = atl_arena_format(&writer->arena, BACKUP_SESSIONS "/%s", writer->session);
-    enum atl_code code =
-        backup_path_lock(fd, BACKUP_SWEEP_LOCK, (struct backup_lock){false, -1}, &sweep_fd, err);
-    if (code == ATL_OK && mkdirat(fd, writer->folder, BACKUP_FOLDER_MODE) != 0)
-        code = backup_fail_errno(err, "create", writer->folder);
-    if (code == ATL_OK)
-        code = backup_path_lock(fd, writer->folder, (struct backup_lock){true, 0}, &writer->session_fd, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_path_lock(fd, BACKUP_SWEEP_LOCK, (struct backup_lock){false, -1}, &sweep_fd, err));
+    if (mkdirat(fd, writer->folder, BACKUP_FOLDER_MODE) != 0)
+        ATL_TRY(backup_fail_errno(err, "create", writer->folder));
+    ATL_TRY(backup_path_lock(fd, writer->folder, (struct backup_lock){true, 0}, &writer->session_fd, err));
     writer->pins_fd = openat(writer->session_fd, "pins", O_WRONLY | O_CREAT | O_CLOEXEC, BACKUP_FILE_MODE);
     if (writer->pins_fd < 0 || mkdirat(writer->session_fd, "snapshot", BACKUP_FOLDER_MODE) != 0)
         return backup_fail_errno(err, "write to", writer->folder);
@@ -267,9 +262,7 @@ static enum atl_code need_chunks(struct backup_writer *writer, const struct atl_
         uint64_t position = 0;
         if ((state & CHUNK_FOUND) != 0 && !again)
             continue;
-        enum atl_code code = store->driver->locate(store->chunks, &digests[i], &position, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(store->driver->locate(store->chunks, &digests[i], &position, err));
         atl_pbs_digest_map_set(&writer->states, &digests[i], state | CHUNK_FOUND);
         if (writer->on_lookup != NULL)
             writer->on_lookup(writer->lookup_user);
@@ -397,13 +390,12 @@ enum atl_code backup_writer_put_chunk(struct backup_writer *writer, struct backu
     const struct backup_store *store = writer->store;
     size_t actual = 0;
     bool is_first = false;
-    enum atl_code code = backup_chunk_check(checker, digest, blob, &actual, err);
-    if (code == ATL_OK && actual != 0 && actual != size)
-        code = atl_fail(err, ATL_E_INVALID, "size", "the chunk has %zu bytes, not %zu", actual, size);
-    if (code == ATL_OK)
-        code = take_chunk(writer, digest, &is_first, err);
-    if (code != ATL_OK || !is_first)
-        return code;
+    ATL_TRY(backup_chunk_check(checker, digest, blob, &actual, err));
+    if (actual != 0 && actual != size)
+        return atl_fail(err, ATL_E_INVALID, "size", "the chunk has %zu bytes, not %zu", actual, size);
+    ATL_TRY(take_chunk(writer, digest, &is_first, err));
+    if (!is_first)
+        return ATL_OK;
     /* A client cannot prove the digest of an encrypted chunk, so only a plain one replaces the other kind. */
     const enum stored kind = actual != 0 ? STORED_PLAIN : STORED_ENCRYPTED;
     const enum stored stored = find_stored(store, checker, digest, blob, kind);
@@ -412,7 +404,7 @@ enum atl_code backup_writer_put_chunk(struct backup_writer *writer, struct backu
     if (stored == STORED_PLAIN)
         return refuse_forgery(writer, err);
     struct atl_error why = {0};
-    code = store->driver->stage(store->chunks, writer->session, digest, blob, &why);
+    enum atl_code code = store->driver->stage(store->chunks, writer->session, digest, blob, &why);
     pthread_mutex_lock(&writer->mutex);
     if (code == ATL_OK)
         backup_digests_add(&writer->staged, digest);
@@ -434,8 +426,8 @@ enum atl_code backup_writer_claim_chunk(struct backup_writer *writer, const stru
     if (code != ATL_OK || is_taken)
         return code;
     uint64_t position = 0;
-    code = writer->store->driver->locate(writer->store->chunks, digest, &position, err);
-    return code == ATL_OK ? take_chunk(writer, digest, &is_first, err) : code;
+    ATL_TRY(writer->store->driver->locate(writer->store->chunks, digest, &position, err));
+    return take_chunk(writer, digest, &is_first, err);
 }
 
 enum atl_code backup_writer_put_file(struct backup_writer *writer, const char *name,
@@ -463,9 +455,7 @@ enum atl_code backup_writer_put_file(struct backup_writer *writer, const char *n
 static enum atl_code move_into_group(struct backup_writer *writer, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&writer->ref, NULL);
-    enum atl_code code = backup_path_sync(writer->session_fd, "snapshot", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_path_sync(writer->session_fd, "snapshot", err));
     if (renameat(writer->session_fd, "snapshot", writer->store->fd, path) != 0)
         return backup_fail_errno(err, "create", path);
     writer->committed = true;

@@ -21,9 +21,7 @@ static enum atl_code run_on_folder(const char *command, const char *path, struct
     const struct backup_verify all = {.scope = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX}};
     if (strcmp(command, "create") == 0)
         return backup_store_create(path, err);
-    enum atl_code code = backup_store_init(&store, path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_store_init(&store, path, err));
     if (strcmp(command, "snapshots") == 0)
         return backup_print_snapshots(&store, err);
     return strcmp(command, "gc") == 0 ? backup_collect(&work, err) : backup_verify(&work, &all, err);

@@ -67,7 +67,8 @@ enum atl_code backup_print_snapshots(const struct backup_store *store, struct at
     Atoll__Datastore__V1__SnapshotsReply reply = pb_datastore_snapshots_reply();
     struct backup_refs groups;
     size_t capacity = 0;
-    enum atl_code code = backup_group_list(store, &all, &arena, &groups, err);
+    ATL_TRY(backup_group_list(store, &all, &arena, &groups, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
         const char *owner = backup_group_read(store, &groups.items[i], "owner", &arena);
         struct backup_refs snapshots;

@@ -40,9 +40,8 @@ static enum atl_code run_prune(const struct backup_work *work, const Atoll__Data
     const struct backup_scope scope = scope_of(job->prune->scope);
     const char *text = job->prune->prune_backups;
     struct atl_retention retention;
-    enum atl_code code =
-        atl_retention_parse(text != NULL ? text : job->store->settings->prune_backups, &retention, err);
-    return code == ATL_OK ? backup_prune(work, &scope, &retention, job->prune->dry_run, err) : code;
+    ATL_TRY(atl_retention_parse(text != NULL ? text : job->store->settings->prune_backups, &retention, err));
+    return backup_prune(work, &scope, &retention, job->prune->dry_run, err);
 }
 
 static enum atl_code run_move(const struct backup_work *work, const Atoll__Datastore__V1__Move *params,
@@ -62,9 +61,7 @@ static enum atl_code change_owner(const struct backup_work *work,
     struct backup_ref group = {.ns = params->ns != NULL ? params->ns : ""};
     char *id = atl_arena_strdup(arena, params->group);
     const char *type = strsep(&id, "/");
-    enum atl_code code = atl_pbs_snapshot_init(&group.snapshot, type, id, 1, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_pbs_snapshot_init(&group.snapshot, type, id, 1, err));
     ATL_FREE_AT_EXIT char *path = backup_group_path(&group, NULL);
     if (!backup_path_exists(work->store->fd, path))
         return atl_fail(err, ATL_E_ABSENT, "group", "group '%s' does not exist", path);
@@ -84,10 +81,8 @@ static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datas
     plan.vmid = ANY_VMID;
     plan.time = atl_clock_wall_seconds();
     pb_backup_plan_request_set_kind(&plan, "qemu");
-    enum atl_code code =
-        atl_task_call(work->task, &atl_rpc_backup_v1_BackupPlaces_Plan, &plan.base, 0, arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(
+        atl_task_call(work->task, &atl_rpc_backup_v1_BackupPlaces_Plan, &plan.base, 0, arena, &output, err));
     const Atoll__Backup__V1__Repository *remote =
         ((const Atoll__Backup__V1__BackupPlace *)output)->repository;
     if (remote == NULL)
@@ -121,9 +116,7 @@ enum atl_code backup_run_task(struct atl_task *task, const uint8_t *spec, size_t
         return backup_task_connect(task, job, &arena, err);
     store.garbage_marker =
         atl_arena_format(&arena, BACKUP_GARBAGE_FILE, atl_task_state_dir(task), job->store->store);
-    enum atl_code code = backup_store_init(&store, job->store->path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_store_init(&store, job->store->path, err));
     if (job->sync != NULL)
         return run_sync(&work, job, &arena, err);
     if (job->move != NULL)

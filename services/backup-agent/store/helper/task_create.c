@@ -39,9 +39,8 @@ static enum atl_code call_as_user(struct setup *setup, const struct atl_rpc *rpc
     struct atl_bus *bus = NULL;
     if (atl_params_decode(rpc->input, params, count, setup->arena, &input, errors) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
-    enum atl_code code = atl_task_bus(setup->task, &bus, err);
-    return code == ATL_OK ? atl_bus_call_wait(bus, rpc, input, &options, setup->arena, &setup->output, err)
-                          : code;
+    ATL_TRY(atl_task_bus(setup->task, &bus, err));
+    return atl_bus_call_wait(bus, rpc, input, &options, setup->arena, &setup->output, err);
 }
 
 static enum atl_code check_storage_is_new(struct setup *setup, struct atl_error *err)
@@ -93,12 +92,10 @@ static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__
                                        {"username", token->full_tokenid},
                                        {"password", token->value},
                                        {"nodes", is_local ? atl_task_node(setup->task) : NULL}};
-    enum atl_code code =
-        call_as_user(setup, &atl_rpc_storage_v1_Storage_Create, params, ATL_COUNT(params), err);
-    if (code == ATL_OK)
-        atl_task_log(setup->task, "storage '%s' uses the store at %s, with the API token %s", job->storage,
-                     server, token->full_tokenid);
-    return code;
+    ATL_TRY(call_as_user(setup, &atl_rpc_storage_v1_Storage_Create, params, ATL_COUNT(params), err));
+    atl_task_log(setup->task, "storage '%s' uses the store at %s, with the API token %s", job->storage,
+                 server, token->full_tokenid);
+    return ATL_OK;
 }
 
 /* Lists the namespaces that have groups, as a storage names them. */
@@ -108,12 +105,11 @@ static enum atl_code list_used_namespaces(const struct setup *setup, struct atl_
     BACKUP_STORE_AT_EXIT struct backup_store store = {0};
     const struct backup_scope all = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
     struct backup_refs groups = {0};
-    enum atl_code code = backup_store_init(&store, setup->job->store->path, err);
-    if (code == ATL_OK)
-        code = backup_group_list(&store, &all, setup->arena, &groups, err);
-    for (size_t i = 0; code == ATL_OK && i < groups.count; i++)
+    ATL_TRY(backup_store_init(&store, setup->job->store->path, err));
+    ATL_TRY(backup_group_list(&store, &all, setup->arena, &groups, err));
+    for (size_t i = 0; i < groups.count; i++)
         atl_list_add(ret_names, groups.items[i].ns[0] != '\0' ? groups.items[i].ns : "/", setup->arena);
-    return code;
+    return ATL_OK;
 }
 
 /* After the loss of a cluster, its backups lie in a namespace with the old name. */
@@ -146,17 +142,12 @@ enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__J
     struct setup setup = {.task = task, .job = job, .arena = arena};
     setup.user = atl_arena_format(arena, "store-%s@pve", job->store->store);
     const struct atl_param token[] = {{"userid", setup.user}, {"tokenid", job->storage}, {"privsep", "0"}};
-    enum atl_code code = check_storage_is_new(&setup, err);
-    if (code == ATL_OK)
-        code = make_user(&setup, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_storage_is_new(&setup, err));
+    ATL_TRY(make_user(&setup, err));
     /* A removed storage of this name has left its token. */
     (void)call_as_user(&setup, &atl_rpc_access_v1_Access_DeleteToken, token, 2, NULL);
-    code = call_as_user(&setup, &atl_rpc_access_v1_Access_CreateToken, token, ATL_COUNT(token), err);
-    if (code != ATL_OK)
-        return code;
-    code = make_storage(&setup, (const void *)setup.output, err);
+    ATL_TRY(call_as_user(&setup, &atl_rpc_access_v1_Access_CreateToken, token, ATL_COUNT(token), err));
+    enum atl_code code = make_storage(&setup, (const void *)setup.output, err);
     if (code == ATL_OK)
         log_namespaces(&setup);
     else if (check_storage_is_new(&setup, NULL) == ATL_OK)
@@ -171,17 +162,13 @@ enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Jo
     Atoll__Backup__V1__GiveFolderRequest folder = pb_backup_give_folder_request();
     const ProtobufCMessage *output = NULL;
     folder.path = job->store->path;
-    enum atl_code code = job->storage != NULL ? check_storage_is_new(&setup, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = atl_task_call(task, &atl_rpc_backup_v1_BackupPlaces_GiveFolder, &folder.base, 0, arena,
-                             &output, err);
-    if (code == ATL_OK)
-        code = backup_store_create(folder.path, err);
-    if (code == ATL_OK)
-        code = atl_task_call(task, &atl_rpc_datastore_v1_StoreServer_AddStore, &job->store->base, 0, arena,
-                             &output, err);
-    if (code != ATL_OK)
-        return code;
+    if (job->storage != NULL)
+        ATL_TRY(check_storage_is_new(&setup, err));
+    ATL_TRY(atl_task_call(task, &atl_rpc_backup_v1_BackupPlaces_GiveFolder, &folder.base, 0, arena, &output,
+                          err));
+    ATL_TRY(backup_store_create(folder.path, err));
+    ATL_TRY(atl_task_call(task, &atl_rpc_datastore_v1_StoreServer_AddStore, &job->store->base, 0, arena,
+                          &output, err));
     const Atoll__Datastore__V1__Server *server = (const void *)output;
     atl_task_log(task, "backup store '%s' is ready in %s, on port %" PRIu32, job->store->store, folder.path,
                  server->listen->port);

@@ -21,13 +21,11 @@ static enum atl_code call_service(struct backup_connection *connection, const st
                                             .node = connection->node,
                                             .run_dir = connection->run_dir,
                                             .client_only = true};
-    enum atl_code code =
-        connection->bus != NULL ? ATL_OK : atl_bus_open(&options, &connection->bus, &call->error);
-    if (code != ATL_OK)
-        return code;
+    if (connection->bus == NULL)
+        ATL_TRY(atl_bus_open(&options, &connection->bus, &call->error));
     atl_loop_step(connection->loop, 0); /* the loop's clock stood still since the last call */
-    code = atl_bus_call_wait(connection->bus, rpc, input, call_options, &call->request.arena, ret_output,
-                             &call->error);
+    enum atl_code code = atl_bus_call_wait(connection->bus, rpc, input, call_options, &call->request.arena,
+                                           ret_output, &call->error);
     return code == ATL_E_CANCELLED ? ATL_E_UNAVAILABLE : code;
 }
 
@@ -61,12 +59,9 @@ enum atl_code backup_rest_login(struct backup_connection *connection, struct bac
     pb_datastore_ticket_request_set_username(&input, backup_param_need_text(&call->request, "username"));
     pb_datastore_ticket_request_set_password(&input, backup_param_need_text(&call->request, "password"));
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK)
-        code = backup_ask_agent(connection, &atl_rpc_datastore_v1_StoreServer_IssueTicket, &input.base, call,
-                                &output);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    ATL_TRY(backup_ask_agent(connection, &atl_rpc_datastore_v1_StoreServer_IssueTicket, &input.base, call,
+                             &output));
     const Atoll__Datastore__V1__Ticket *ticket = (const void *)output;
     struct json_object *data = json_object_new_object();
     backup_json_text(data, "username", ticket->username);
@@ -88,11 +83,10 @@ enum atl_code backup_access_admit(struct backup_access *access, struct backup_ca
     pb_datastore_admit_request_set_csrf(&input, request->csrf);
     pb_datastore_admit_request_set_write(&input, strcmp(request->method, "GET") != 0);
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = backup_ask_agent(access->connection, &atl_rpc_datastore_v1_StoreServer_Admit,
-                                          &input.base, call, &output);
-    if (code == ATL_OK)
-        access->admission = (const void *)output;
-    return code;
+    ATL_TRY(backup_ask_agent(access->connection, &atl_rpc_datastore_v1_StoreServer_Admit, &input.base, call,
+                             &output));
+    access->admission = (const void *)output;
+    return ATL_OK;
 }
 
 enum atl_code backup_access_open(struct backup_access *access, const char *store, struct backup_call *call)
@@ -145,18 +139,15 @@ enum atl_code backup_call_read_ref(struct backup_call *call, bool with_time, str
     const char *type = backup_param_need_text(request, "backup-type");
     const char *id = backup_param_need_text(request, "backup-id");
     int64_t time = with_time ? (int64_t)backup_param_need_number(request, "backup-time") : 1;
-    enum atl_code code = backup_params_check(request, &call->error);
-    return code == ATL_OK ? atl_pbs_snapshot_init(&ret_ref->snapshot, type, id, time, &call->error) : code;
+    ATL_TRY(backup_params_check(request, &call->error));
+    return atl_pbs_snapshot_init(&ret_ref->snapshot, type, id, time, &call->error);
 }
 
 enum atl_code backup_access_find(const struct backup_access *access, struct backup_call *call, bool with_time,
                                  enum backup_right right, struct backup_ref *ret_ref)
 {
-    enum atl_code code = backup_call_read_ref(call, with_time, ret_ref);
-    if (code == ATL_OK)
-        code = backup_access_need(access, ret_ref->ns, right | BACKUP_RIGHT_WRITE, call);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_call_read_ref(call, with_time, ret_ref));
+    ATL_TRY(backup_access_need(access, ret_ref->ns, right | BACKUP_RIGHT_WRITE, call));
     ATL_FREE_AT_EXIT char *group = backup_group_path(ret_ref, NULL);
     ATL_FREE_AT_EXIT char *snapshot = backup_snapshot_path(ret_ref, NULL);
     bool has_group = backup_path_exists(access->store.fd, group);
@@ -180,9 +171,7 @@ enum atl_code backup_access_start_job(const struct backup_access *access,
     if (job->sync != NULL)
         job->sync->owner = job->user;
     const ProtobufCMessage *output = NULL;
-    enum atl_code code = backup_ask_agent(access->connection, &atl_rpc_datastore_v1_StoreServer_StartJob,
-                                          &job->base, call, &output);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_ask_agent(access->connection, &atl_rpc_datastore_v1_StoreServer_StartJob, &job->base, call,
+                             &output));
     return backup_call_reply(call, json_object_new_string(((const Atoll__Task__V1__TaskRef *)output)->upid));
 }

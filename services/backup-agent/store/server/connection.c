@@ -112,11 +112,9 @@ static enum atl_code run_session(struct backup_access *access, struct backup_cal
     struct backup_session *session = NULL;
     if (call->request.upgrade == NULL || strcmp(call->request.upgrade, protocol) != 0)
         return atl_fail(&call->error, ATL_E_INVALID, NULL, "expected the header 'Upgrade: %s'", protocol);
-    enum atl_code code = backup_session_open(access, writes, call, &session);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_session_open(access, writes, call, &session));
     BACKUP_GUARD_AT_EXIT struct backup_guard *guard = NULL;
-    code = backup_guard_start(access, call, &guard);
+    enum atl_code code = backup_guard_start(access, call, &guard);
     if (code != ATL_OK) {
         backup_session_free(session);
         return code;
@@ -135,11 +133,8 @@ static enum atl_code serve_user(struct backup_access *access, const char *path, 
     const char *last = strrchr(path, '/');
     bool is_data = last != NULL && strcmp(last, "/upload-backup-log") == 0;
     backup_socket_set_timeout(&access->connection->socket, is_data ? TRANSFER_TIMEOUT : REQUEST_TIMEOUT);
-    enum atl_code code =
-        read_body(access->connection, call,
-                  is_data ? (size_t)ATL_PBS_BLOB_MAX : (size_t)BACKUP_PARAMS_BYTES_MAX, is_data);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_body(access->connection, call,
+                      is_data ? (size_t)ATL_PBS_BLOB_MAX : (size_t)BACKUP_PARAMS_BYTES_MAX, is_data));
     if (strcmp(call->request.method, "GET") == 0 &&
         (strcmp(path, "backup") == 0 || strcmp(path, "reader") == 0))
         return run_session(access, call, path[0] == 'b');
@@ -158,11 +153,11 @@ static enum atl_code route_request(struct backup_access *access, struct backup_c
         return ATL_OK;
     }
     if (strcmp(path, "access/ticket") == 0 && strcmp(call->request.method, "POST") == 0) {
-        enum atl_code code = read_body(access->connection, call, LOGIN_BYTES_MAX, false);
-        return code == ATL_OK ? backup_rest_login(access->connection, call) : code;
+        ATL_TRY(read_body(access->connection, call, LOGIN_BYTES_MAX, false));
+        return backup_rest_login(access->connection, call);
     }
-    enum atl_code code = backup_access_admit(access, call);
-    return code == ATL_OK ? serve_user(access, path, call) : code;
+    ATL_TRY(backup_access_admit(access, call));
+    return serve_user(access, path, call);
 }
 
 /* Only the requests of a known user keep the connection open. */

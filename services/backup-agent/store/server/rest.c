@@ -76,11 +76,8 @@ static enum atl_code reply_task_log(struct atl_task_reader *reader, const struct
     struct atl_task_log_part part = {.start = start > 0 ? start - 1 : 0,
                                      .limit =
                                          backup_param_number(&call->request, "limit", LOG_LINES_DEFAULT)};
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK)
-        code = atl_task_read_log(reader, info->upid, &call->request.arena, &part, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    ATL_TRY(atl_task_read_log(reader, info->upid, &call->request.arena, &part, &call->error));
     struct json_object *list = json_object_new_array();
     for (size_t i = 0; i < part.count; i++) {
         struct json_object *row = json_object_new_object();
@@ -108,15 +105,13 @@ static enum atl_code serve_task(struct backup_access *access, const char *rest, 
     const char *upid = atl_arena_strndup(&call->request.arena, rest, length);
     const char *route = atl_arena_format(&call->request.arena, "%s %s", call->request.method, rest + length);
     struct atl_task_info info;
-    enum atl_code code = atl_upid_from_text(upid, &info.parts, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_upid_from_text(upid, &info.parts, &call->error));
     if (!backup_access_sees_task(access, &info.parts) ||
         (strcmp(call->request.method, "GET") != 0 &&
          !atl_upid_owned_by(info.parts.user, access->admission->user)))
         return atl_fail(&call->error, ATL_E_DENIED, NULL, "the task belongs to another user");
     struct atl_task_reader *reader = atl_task_reader_new(access->connection->state_dir);
-    code = atl_task_status(reader, upid, &info, &call->error);
+    enum atl_code code = atl_task_status(reader, upid, &info, &call->error);
     if (code == ATL_OK && strcmp(route, "GET /status") == 0)
         code = reply_task_status(&info, call);
     else if (code == ATL_OK && strcmp(route, "GET /log") == 0)
@@ -173,11 +168,10 @@ static enum atl_code serve_store(struct backup_access *access, const char *rest,
             strcmp(store_routes[i].method, call->request.method) != 0)
             continue;
         BACKUP_GUARD_AT_EXIT struct backup_guard *guard = NULL;
-        enum atl_code code =
-            backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call);
-        if (code == ATL_OK && strstr(path, "download") != NULL) /* these can stream for hours */
-            code = backup_guard_start(access, call, &guard);
-        return code == ATL_OK ? store_routes[i].fn(access, call) : code;
+        ATL_TRY(backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call));
+        if (strstr(path, "download") != NULL) /* these can stream for hours */
+            ATL_TRY(backup_guard_start(access, call, &guard));
+        return store_routes[i].fn(access, call);
     }
     return fail_route(call);
 }

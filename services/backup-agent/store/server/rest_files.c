@@ -58,16 +58,13 @@ static enum atl_code content_init(struct content *content, struct backup_access 
                                 .browse = {.files.spool = -1, .lock = PTHREAD_MUTEX_INITIALIZER}};
     const struct atl_pbs_source source = {.get_file = get_file, .get_chunk = get_chunk, .context = content};
     call->is_binary = true;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &content->ref);
-    if (code == ATL_OK)
-        code = backup_snapshot_hold(&access->store, &content->ref, &content->snapshot_fd, &call->error);
-    if (code == ATL_OK)
-        code = explain(atl_pbs_reader_open_source(&source, &content->ref.snapshot, NULL,
-                                                  &content->browse.reader, &call->error),
-                       call);
-    if (code == ATL_OK)
-        backup_browse_read_parts(&content->browse);
-    return code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &content->ref));
+    ATL_TRY(backup_snapshot_hold(&access->store, &content->ref, &content->snapshot_fd, &call->error));
+    ATL_TRY(explain(atl_pbs_reader_open_source(&source, &content->ref.snapshot, NULL, &content->browse.reader,
+                                               &call->error),
+                    call));
+    backup_browse_read_parts(&content->browse);
+    return ATL_OK;
 }
 
 static enum atl_code send_bytes(void *user, const void *bytes, size_t size, struct atl_error *err)
@@ -99,8 +96,8 @@ enum atl_code backup_rest_download_index(struct backup_access *access, const cha
                                          struct backup_call *call)
 {
     ATL_CLEANUP(content_done) struct content content;
-    enum atl_code code = content_init(&content, access, call);
-    return code == ATL_OK ? explain(send_index(&content, name, &call->error), call) : code;
+    ATL_TRY(content_init(&content, access, call));
+    return explain(send_index(&content, name, &call->error), call);
 }
 
 /* With archive-name, the paths of the request and of the answer begin inside that archive. */
@@ -145,11 +142,12 @@ static enum atl_code list_entries(struct backup_browse *browse, struct backup_br
     static const struct atl_pxar_entry folder = {.kind = ATL_PXAR_FOLDER};
     if (is_archive(backup_browse_find(browse, listing->folder)))
         return backup_browse_pxar_tree.list(browse, listing, err);
-    enum atl_code code = listing->folder[0] == '\0' ? ATL_OK : ATL_E_ABSENT;
-    for (size_t i = 0; code == ATL_OK && i < browse->part_count; i++)
+    if (listing->folder[0] != '\0')
+        return ATL_E_ABSENT;
+    for (size_t i = 0; i < browse->part_count; i++)
         if (is_archive(&browse->parts[i]))
-            code = backup_browse_listing_add(listing, browse->parts[i].name, &folder, err);
-    return code;
+            ATL_TRY(backup_browse_listing_add(listing, browse->parts[i].name, &folder, err));
+    return ATL_OK;
 }
 
 static struct json_object *describe_row(const Atoll__Backup__V1__FileListRow *row, const char *archive,
@@ -177,14 +175,11 @@ enum atl_code backup_rest_list_catalog(struct backup_access *access, struct back
     struct atl_arena *arena = &call->request.arena;
     ATL_CLEANUP(content_done) struct content content;
     struct selection selection;
-    enum atl_code code = content_init(&content, access, call);
-    if (code == ATL_OK)
-        code = read_selection(call, &selection);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(content_init(&content, access, call));
+    ATL_TRY(read_selection(call, &selection));
     struct backup_browse_listing listing = {
         .arena = arena, .folder = selection.path, .reply = pb_backup_file_list_reply_new(arena)};
-    code = list_entries(&content.browse, &listing, &call->error);
+    enum atl_code code = list_entries(&content.browse, &listing, &call->error);
     if (code != ATL_OK)
         return explain_path(code, &content, selection.path);
     struct json_object *list = json_object_new_array();
@@ -199,11 +194,8 @@ enum atl_code backup_rest_download_files(struct backup_access *access, struct ba
     bool tar = backup_param_flag(&call->request, "tar", false);
     ATL_CLEANUP(content_done) struct content content;
     struct selection selection;
-    enum atl_code code = content_init(&content, access, call);
-    if (code == ATL_OK)
-        code = read_selection(call, &selection);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(content_init(&content, access, call));
+    ATL_TRY(read_selection(call, &selection));
     const struct backup_browse_download download = {.tree = &backup_browse_pxar_tree,
                                                     .path = selection.path,
                                                     .tar = tar,
@@ -212,8 +204,8 @@ enum atl_code backup_rest_download_files(struct backup_access *access, struct ba
     (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for the names in the archive */
     /* Only hard links need this file, and they report its absence. */
     content.browse.files.spool = openat(access->store.fd, ".atoll", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    code = is_archive(backup_browse_find(&content.browse, selection.path))
-               ? backup_browse_download(&content.browse, &download, &call->error)
-               : ATL_E_ABSENT;
+    enum atl_code code = is_archive(backup_browse_find(&content.browse, selection.path))
+                             ? backup_browse_download(&content.browse, &download, &call->error)
+                             : ATL_E_ABSENT;
     return explain_path(code, &content, selection.path);
 }

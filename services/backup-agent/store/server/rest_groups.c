@@ -19,13 +19,10 @@ enum atl_code backup_rest_list_namespaces(struct backup_access *access, struct b
     const struct backup_scope scope = {.ns = backup_param_namespace(&call->request, "parent"),
                                        .max_depth = backup_param_depth(&call->request)};
     struct atl_list names = {0};
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK && !is_visible(access->admitted, scope.ns))
-        code = backup_access_need(access, scope.ns, BACKUP_RIGHT_LIST, call);
-    if (code == ATL_OK)
-        code = backup_namespace_list(&access->store, &scope, &call->request.arena, &names, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    if (!is_visible(access->admitted, scope.ns))
+        ATL_TRY(backup_access_need(access, scope.ns, BACKUP_RIGHT_LIST, call));
+    ATL_TRY(backup_namespace_list(&access->store, &scope, &call->request.arena, &names, &call->error));
     struct json_object *list = json_object_new_array();
     for (size_t i = 0; i < names.count; i++) {
         if (!is_visible(access->admitted, names.items[i]))
@@ -42,16 +39,13 @@ enum atl_code backup_rest_create_namespace(struct backup_access *access, struct 
     const char *name = backup_param_need_text(&call->request, "name");
     const char *parent = backup_param_namespace(&call->request, "parent");
     const char *ns = backup_namespace_join(parent, name, &call->request.arena);
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK && (!atl_pbs_name_valid(name) || !atl_pbs_namespace_valid(ns)))
-        code = atl_fail(&call->error, ATL_E_INVALID, "name", "'%s' is not a valid namespace", ns);
-    if (code == ATL_OK)
-        code = backup_access_need(access, ns, BACKUP_RIGHT_WRITE, call);
-    if (code == ATL_OK)
-        code = backup_namespace_need(&access->store, parent, &call->error);
-    if (code == ATL_OK)
-        code = backup_namespace_create(&access->store, ns, &call->error);
-    return code == ATL_OK ? backup_call_reply(call, json_object_new_string(ns)) : code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    if (!atl_pbs_name_valid(name) || !atl_pbs_namespace_valid(ns))
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "name", "'%s' is not a valid namespace", ns));
+    ATL_TRY(backup_access_need(access, ns, BACKUP_RIGHT_WRITE, call));
+    ATL_TRY(backup_namespace_need(&access->store, parent, &call->error));
+    ATL_TRY(backup_namespace_create(&access->store, ns, &call->error));
+    return backup_call_reply(call, json_object_new_string(ns));
 }
 
 static enum atl_code reply_removed(struct backup_call *call, const struct backup_removed *removed,
@@ -77,22 +71,20 @@ enum atl_code backup_rest_delete_namespace(struct backup_access *access, struct 
     struct atl_list names = {0};
     struct backup_refs groups = {0};
     struct backup_removed removed = {0};
-    enum atl_code code = backup_params_check(request, &call->error);
-    if (code == ATL_OK && scope.ns[0] == '\0')
-        code = atl_fail(&call->error, ATL_E_INVALID, "ns", "the root namespace cannot be removed");
-    if (code == ATL_OK)
-        code = backup_access_need(access, scope.ns, BACKUP_RIGHT_ADMIN, call);
-    if (code == ATL_OK)
-        code = backup_namespace_list(&access->store, &scope, &request->arena, &names, &call->error);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++)
-        code = backup_access_need(access, names.items[i], BACKUP_RIGHT_ADMIN, call);
-    if (code == ATL_OK && with_groups)
-        code = backup_group_list(&access->store, &scope, &request->arena, &groups, &call->error);
-    for (size_t i = 0; code == ATL_OK && i < groups.count; i++)
-        code = backup_group_remove(&access->store, &groups.items[i], &removed, &call->error);
-    for (size_t i = names.count; code == ATL_OK && removed.protected_snapshots == 0 && i > 0; i--)
-        code = backup_namespace_remove(&access->store, names.items[i - 1], &call->error);
-    return code == ATL_OK ? reply_removed(call, &removed, strict) : code;
+    ATL_TRY(backup_params_check(request, &call->error));
+    if (scope.ns[0] == '\0')
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "ns", "the root namespace cannot be removed"));
+    ATL_TRY(backup_access_need(access, scope.ns, BACKUP_RIGHT_ADMIN, call));
+    ATL_TRY(backup_namespace_list(&access->store, &scope, &request->arena, &names, &call->error));
+    for (size_t i = 0; i < names.count; i++)
+        ATL_TRY(backup_access_need(access, names.items[i], BACKUP_RIGHT_ADMIN, call));
+    if (with_groups)
+        ATL_TRY(backup_group_list(&access->store, &scope, &request->arena, &groups, &call->error));
+    for (size_t i = 0; i < groups.count; i++)
+        ATL_TRY(backup_group_remove(&access->store, &groups.items[i], &removed, &call->error));
+    for (size_t i = names.count; removed.protected_snapshots == 0 && i > 0; i--)
+        ATL_TRY(backup_namespace_remove(&access->store, names.items[i - 1], &call->error));
+    return reply_removed(call, &removed, strict);
 }
 
 enum atl_code backup_rest_select_groups(struct backup_access *access, struct backup_call *call,
@@ -158,8 +150,8 @@ enum atl_code backup_rest_list_groups(struct backup_access *access, struct backu
 static enum atl_code find_as_admin(struct backup_access *access, struct backup_call *call,
                                    struct backup_ref *ret_group)
 {
-    enum atl_code code = backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, ret_group);
-    return code == ATL_OK ? backup_access_need(access, ret_group->ns, BACKUP_RIGHT_ADMIN, call) : code;
+    ATL_TRY(backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, ret_group));
+    return backup_access_need(access, ret_group->ns, BACKUP_RIGHT_ADMIN, call);
 }
 
 enum atl_code backup_rest_delete_group(struct backup_access *access, struct backup_call *call)
@@ -167,18 +159,15 @@ enum atl_code backup_rest_delete_group(struct backup_access *access, struct back
     bool strict = backup_param_flag(&call->request, "error-on-protected", true);
     struct backup_ref group;
     struct backup_removed removed = {0};
-    enum atl_code code = find_as_admin(access, call, &group);
-    if (code == ATL_OK)
-        code = backup_group_remove(&access->store, &group, &removed, &call->error);
-    return code == ATL_OK ? reply_removed(call, &removed, strict) : code;
+    ATL_TRY(find_as_admin(access, call, &group));
+    ATL_TRY(backup_group_remove(&access->store, &group, &removed, &call->error));
+    return reply_removed(call, &removed, strict);
 }
 
 enum atl_code backup_rest_get_group_notes(struct backup_access *access, struct backup_call *call)
 {
     struct backup_ref group;
-    enum atl_code code = backup_access_find(access, call, false, BACKUP_RIGHT_LIST, &group);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_access_find(access, call, false, BACKUP_RIGHT_LIST, &group));
     return backup_call_reply(call, json_object_new_string(backup_group_read(&access->store, &group, "notes",
                                                                             &call->request.arena)));
 }
@@ -187,18 +176,19 @@ enum atl_code backup_rest_set_group_notes(struct backup_access *access, struct b
 {
     const char *notes = backup_param_need_text(&call->request, "notes");
     struct backup_ref group;
-    enum atl_code code = backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, &group);
-    return code == ATL_OK ? backup_group_write(&access->store, &group, "notes", notes, &call->error) : code;
+    ATL_TRY(backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, &group));
+    return backup_group_write(&access->store, &group, "notes", notes, &call->error);
 }
 
 enum atl_code backup_rest_change_owner(struct backup_access *access, struct backup_call *call)
 {
     const char *owner = backup_param_need_text(&call->request, "new-owner");
     struct backup_ref group;
-    enum atl_code code = find_as_admin(access, call, &group);
-    if (code == ATL_OK && !atl_userid_valid(owner) && !atl_tokenid_valid(owner))
-        code = atl_fail(&call->error, ATL_E_INVALID, "new-owner", "new-owner must be a user or an API token");
-    return code == ATL_OK ? backup_group_write(&access->store, &group, "owner", owner, &call->error) : code;
+    ATL_TRY(find_as_admin(access, call, &group));
+    if (!atl_userid_valid(owner) && !atl_tokenid_valid(owner))
+        ATL_TRY(
+            atl_fail(&call->error, ATL_E_INVALID, "new-owner", "new-owner must be a user or an API token"));
+    return backup_group_write(&access->store, &group, "owner", owner, &call->error);
 }
 
 enum atl_code backup_rest_prune(struct backup_access *access, struct backup_call *call)

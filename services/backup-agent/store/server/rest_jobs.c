@@ -10,19 +10,18 @@
 static enum atl_code need_admin_below(const struct backup_access *access, const char *ns,
                                       unsigned int max_depth, struct backup_call *call)
 {
-    enum atl_code code = backup_access_need(access, ns, BACKUP_RIGHT_ADMIN, call);
-    if (code == ATL_OK && max_depth > 0 &&
-        !backup_rights_hold_below(access->admitted, ns, BACKUP_RIGHT_ADMIN))
-        code = atl_fail(&call->error, ATL_E_DENIED, "max-depth",
-                        "permission check failed for a namespace below; use max-depth=0");
-    return code;
+    ATL_TRY(backup_access_need(access, ns, BACKUP_RIGHT_ADMIN, call));
+    if (max_depth > 0 && !backup_rights_hold_below(access->admitted, ns, BACKUP_RIGHT_ADMIN))
+        ATL_TRY(atl_fail(&call->error, ATL_E_DENIED, "max-depth",
+                         "permission check failed for a namespace below; use max-depth=0"));
+    return ATL_OK;
 }
 
 enum atl_code backup_rest_start_gc(struct backup_access *access, struct backup_call *call)
 {
     Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
-    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_ADMIN, call);
-    return code == ATL_OK ? backup_access_start_job(access, &job, call) : code;
+    ATL_TRY(backup_access_need(access, "", BACKUP_RIGHT_ADMIN, call));
+    return backup_access_start_job(access, &job, call);
 }
 
 enum atl_code backup_rest_start_verify(struct backup_access *access, struct backup_call *call)
@@ -46,10 +45,9 @@ enum atl_code backup_rest_start_verify(struct backup_access *access, struct back
         pb_datastore_verify_request_set_outdated_after(&verify, (uint32_t)days);
     if (time != 0)
         pb_datastore_verify_request_set_backup_time(&verify, (int64_t)time);
-    enum atl_code code = backup_params_check(request, &call->error);
-    if (code == ATL_OK)
-        code = need_admin_below(access, scope.ns, scope.max_depth, call);
-    return code == ATL_OK ? backup_access_start_job(access, &job, call) : code;
+    ATL_TRY(backup_params_check(request, &call->error));
+    ATL_TRY(need_admin_below(access, scope.ns, scope.max_depth, call));
+    return backup_access_start_job(access, &job, call);
 }
 
 static enum atl_code start_move(struct backup_access *access, Atoll__Datastore__V1__Move *move,
@@ -59,15 +57,13 @@ static enum atl_code start_move(struct backup_access *access, Atoll__Datastore__
     const Atoll__Datastore__V1__Scope *scope = move->scope;
     const char *inside = backup_namespace_below(move->target_ns, scope->ns);
     job.move = move;
-    enum atl_code code = need_admin_below(access, scope->ns, scope->max_depth, call);
-    if (code == ATL_OK)
-        code = need_admin_below(access, move->target_ns, scope->max_depth, call);
-    if (code == ATL_OK && inside != NULL && (inside[0] == '\0' || scope->backup_id == NULL))
-        code = atl_fail(&call->error, ATL_E_INVALID, "target-ns", "target-ns must lie outside the source");
-    if (code == ATL_OK)
-        code = backup_namespace_need(&access->store, scope->backup_id != NULL ? move->target_ns : scope->ns,
-                                     &call->error);
-    return code == ATL_OK ? backup_access_start_job(access, &job, call) : code;
+    ATL_TRY(need_admin_below(access, scope->ns, scope->max_depth, call));
+    ATL_TRY(need_admin_below(access, move->target_ns, scope->max_depth, call));
+    if (inside != NULL && (inside[0] == '\0' || scope->backup_id == NULL))
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "target-ns", "target-ns must lie outside the source"));
+    ATL_TRY(backup_namespace_need(&access->store, scope->backup_id != NULL ? move->target_ns : scope->ns,
+                                  &call->error));
+    return backup_access_start_job(access, &job, call);
 }
 
 enum atl_code backup_rest_move_group(struct backup_access *access, struct backup_call *call)
@@ -78,9 +74,7 @@ enum atl_code backup_rest_move_group(struct backup_access *access, struct backup
     move.scope = &scope;
     pb_datastore_move_set_target_ns(&move, backup_param_namespace(&call->request, "target-ns"));
     pb_datastore_move_set_merge(&move, backup_param_flag(&call->request, "merge-group", true));
-    enum atl_code code = backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, &group);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_access_find(access, call, false, BACKUP_RIGHT_ADMIN, &group));
     pb_datastore_scope_set_ns(&scope, group.ns);
     pb_datastore_scope_set_max_depth(&scope, 0);
     pb_datastore_scope_set_backup_type(&scope, group.snapshot.type);
@@ -100,10 +94,10 @@ enum atl_code backup_rest_move_namespace(struct backup_access *access, struct ba
     pb_datastore_move_set_target_ns(&move, backup_param_namespace(request, "target-ns"));
     pb_datastore_move_set_merge(&move, backup_param_flag(request, "merge-groups", true));
     pb_datastore_move_set_delete_source(&move, backup_param_flag(request, "delete-source", true));
-    enum atl_code code = backup_params_check(request, &call->error);
-    if (code == ATL_OK && scope.ns[0] == '\0')
-        code = atl_fail(&call->error, ATL_E_INVALID, "ns", "the root namespace cannot be moved");
-    return code == ATL_OK ? start_move(access, &move, call) : code;
+    ATL_TRY(backup_params_check(request, &call->error));
+    if (scope.ns[0] == '\0')
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "ns", "the root namespace cannot be moved"));
+    return start_move(access, &move, call);
 }
 
 /* The agent checks the permission on the remote. */
@@ -112,10 +106,8 @@ enum atl_code backup_rest_sync(struct backup_access *access, const char *directi
     Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
     pb_datastore_start_job_request_set_remote_store(&job,
                                                     backup_param_need_text(&call->request, "remote-store"));
-    enum atl_code code = backup_sync_from_request(&call->request, direction, &job.sync, &call->error);
-    if (code == ATL_OK)
-        code = backup_access_open(access, job.sync->store, call);
-    if (code == ATL_OK)
-        code = need_admin_below(access, job.sync->settings->ns, job.sync->settings->max_depth, call);
-    return code == ATL_OK ? backup_access_start_job(access, &job, call) : code;
+    ATL_TRY(backup_sync_from_request(&call->request, direction, &job.sync, &call->error));
+    ATL_TRY(backup_access_open(access, job.sync->store, call));
+    ATL_TRY(need_admin_below(access, job.sync->settings->ns, job.sync->settings->max_depth, call));
+    return backup_access_start_job(access, &job, call);
 }

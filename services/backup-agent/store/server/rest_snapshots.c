@@ -87,35 +87,31 @@ enum atl_code backup_rest_list_snapshots(struct backup_access *access, struct ba
 enum atl_code backup_rest_delete_snapshot(struct backup_access *access, struct backup_call *call)
 {
     struct backup_ref ref;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref);
-    if (code == ATL_OK)
-        code = backup_access_need(access, ref.ns, BACKUP_RIGHT_ADMIN, call);
-    return code == ATL_OK ? backup_snapshot_remove(&access->store, &ref, &call->error) : code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref));
+    ATL_TRY(backup_access_need(access, ref.ns, BACKUP_RIGHT_ADMIN, call));
+    return backup_snapshot_remove(&access->store, &ref, &call->error);
 }
 
 static enum atl_code find_manifest(struct backup_access *access, struct backup_call *call,
                                    struct backup_ref *ret_ref, struct atl_pbs_manifest *ret_manifest)
 {
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_LIST, ret_ref);
-    return code == ATL_OK ? backup_snapshot_read_manifest(&access->store, ret_ref, ret_manifest, &call->error)
-                          : code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_LIST, ret_ref));
+    return backup_snapshot_read_manifest(&access->store, ret_ref, ret_manifest, &call->error);
 }
 
 enum atl_code backup_rest_list_files(struct backup_access *access, struct backup_call *call)
 {
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     struct backup_ref ref;
-    enum atl_code code = find_manifest(access, call, &ref, &manifest);
-    return code == ATL_OK ? backup_call_reply(call, list_files(&access->store, &ref, &manifest)) : code;
+    ATL_TRY(find_manifest(access, call, &ref, &manifest));
+    return backup_call_reply(call, list_files(&access->store, &ref, &manifest));
 }
 
 enum atl_code backup_rest_get_notes(struct backup_access *access, struct backup_call *call)
 {
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     struct backup_ref ref;
-    enum atl_code code = find_manifest(access, call, &ref, &manifest);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_manifest(access, call, &ref, &manifest));
     return backup_call_reply(call, json_object_new_string(backup_marks_read(&manifest).notes));
 }
 
@@ -123,18 +119,16 @@ enum atl_code backup_rest_set_notes(struct backup_access *access, struct backup_
 {
     const struct backup_snapshot_edit edit = {.notes = backup_param_need_text(&call->request, "notes")};
     struct backup_ref ref;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref);
-    if (code == ATL_OK && strlen(edit.notes) > BACKUP_NOTES_BYTES_MAX)
-        code = atl_fail(&call->error, ATL_E_LIMIT, "notes", "the notes are longer than 64 KiB");
-    return code == ATL_OK ? backup_snapshot_edit(&access->store, &ref, &edit, &call->error) : code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref));
+    if (strlen(edit.notes) > BACKUP_NOTES_BYTES_MAX)
+        ATL_TRY(atl_fail(&call->error, ATL_E_LIMIT, "notes", "the notes are longer than 64 KiB"));
+    return backup_snapshot_edit(&access->store, &ref, &edit, &call->error);
 }
 
 enum atl_code backup_rest_get_protected(struct backup_access *access, struct backup_call *call)
 {
     struct backup_ref ref;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_LIST, &ref);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_LIST, &ref));
     return backup_call_reply(call,
                              json_object_new_boolean(backup_snapshot_is_protected(&access->store, &ref)));
 }
@@ -146,12 +140,12 @@ enum atl_code backup_rest_set_protected(struct backup_access *access, struct bac
     bool protect = backup_param_flag(&call->request, "protected", true);
     const struct backup_snapshot_edit edit = {.protect = protect, .unprotect = !protect};
     struct backup_ref ref;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref);
-    if (code != ATL_OK || (!protect && !backup_snapshot_is_protected(&access->store, &ref)))
-        return code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref));
+    if (!protect && !backup_snapshot_is_protected(&access->store, &ref))
+        return ATL_OK;
     if (!protect)
-        code = backup_access_need(access, ref.ns, BACKUP_RIGHT_ADMIN, call);
-    return code == ATL_OK ? backup_snapshot_edit(&access->store, &ref, &edit, &call->error) : code;
+        ATL_TRY(backup_access_need(access, ref.ns, BACKUP_RIGHT_ADMIN, call));
+    return backup_snapshot_edit(&access->store, &ref, &edit, &call->error);
 }
 
 enum atl_code backup_rest_download(struct backup_access *access, struct backup_call *call)
@@ -159,9 +153,8 @@ enum atl_code backup_rest_download(struct backup_access *access, struct backup_c
     const char *name = backup_param_need_text(&call->request, "file-name");
     struct backup_ref ref;
     call->is_binary = true;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref);
-    return code == ATL_OK ? backup_snapshot_read(&access->store, &ref, name, &call->reply, &call->error)
-                          : code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref));
+    return backup_snapshot_read(&access->store, &ref, name, &call->reply, &call->error);
 }
 
 enum atl_code backup_rest_download_decoded(struct backup_access *access, struct backup_call *call)
@@ -170,13 +163,11 @@ enum atl_code backup_rest_download_decoded(struct backup_access *access, struct 
     enum atl_pbs_file_kind kind = atl_pbs_file_kind_of(name);
     if (kind != ATL_PBS_FILE_BLOB && kind != ATL_PBS_FILE_OTHER)
         return backup_rest_download_index(access, name, call);
-    enum atl_code code = backup_rest_download(access, call);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_rest_download(access, call));
     ATL_BUF_AT_EXIT struct atl_buf blob = call->reply;
     call->reply = (struct atl_buf){0};
     struct atl_pbs_codec *codec = atl_pbs_codec_new(NULL);
-    code = atl_pbs_blob_decode(codec, blob.data, blob.length, &call->reply, &call->error);
+    enum atl_code code = atl_pbs_blob_decode(codec, blob.data, blob.length, &call->reply, &call->error);
     atl_pbs_codec_free(codec);
     return code == ATL_E_DENIED ? ATL_E_INVALID : code;
 }
@@ -185,8 +176,7 @@ enum atl_code backup_rest_upload_log(struct backup_access *access, struct backup
 {
     const struct backup_snapshot_edit edit = {.log = &call->body};
     struct backup_ref ref;
-    enum atl_code code = backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref);
-    if (code == ATL_OK)
-        code = atl_pbs_blob_check(call->body.data, call->body.length, NULL, &call->error);
-    return code == ATL_OK ? backup_snapshot_edit(&access->store, &ref, &edit, &call->error) : code;
+    ATL_TRY(backup_access_find(access, call, true, BACKUP_RIGHT_ADMIN, &ref));
+    ATL_TRY(atl_pbs_blob_check(call->body.data, call->body.length, NULL, &call->error));
+    return backup_snapshot_edit(&access->store, &ref, &edit, &call->error);
 }

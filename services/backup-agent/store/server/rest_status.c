@@ -51,9 +51,7 @@ static struct json_object *describe_gc(const struct backup_store *store,
 
 enum atl_code backup_rest_get_gc(struct backup_access *access, struct backup_call *call)
 {
-    enum atl_code code = backup_access_need(access, "", BACKUP_RIGHT_LIST, call);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_access_need(access, "", BACKUP_RIGHT_LIST, call));
     return backup_call_reply(call, describe_gc(&access->store, access->admitted->store));
 }
 
@@ -61,9 +59,7 @@ static enum atl_code add_usage(const struct backup_store *store, struct json_obj
                                struct atl_error *err)
 {
     struct backup_usage usage;
-    enum atl_code code = backup_store_usage(store, &usage, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_store_usage(store, &usage, err));
     backup_json_number(row, "total", (int64_t)usage.total_bytes);
     backup_json_number(row, "used", (int64_t)usage.used_bytes);
     backup_json_number(row, "avail", (int64_t)usage.available_bytes);
@@ -112,12 +108,11 @@ enum atl_code backup_rest_get_status(struct backup_access *access, struct backup
 {
     ATL_PBS_JSON_AT_EXIT struct json_object *row = json_object_new_object();
     bool is_verbose = backup_param_flag(&call->request, "verbose", false);
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK)
-        code = add_usage(&access->store, row, &call->error);
-    if (code == ATL_OK && is_verbose)
-        code = add_details(access, row, call);
-    return code == ATL_OK ? backup_call_reply(call, ATL_STEAL(row)) : code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    ATL_TRY(add_usage(&access->store, row, &call->error));
+    if (is_verbose)
+        ATL_TRY(add_details(access, row, call));
+    return backup_call_reply(call, ATL_STEAL(row));
 }
 
 /* --- all stores --- */
@@ -128,9 +123,7 @@ static enum atl_code reply_rows(const struct backup_access *access, store_row_fn
                                 struct backup_call *call)
 {
     const char *only = backup_param_text(&call->request, "store", NULL);
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
     struct json_object *list = json_object_new_array();
     for (size_t i = 0; i < access->admission->n_store; i++)
         if (only == NULL || strcmp(only, access->admission->store[i]->store->store) == 0)
@@ -252,10 +245,7 @@ enum atl_code backup_rest_get_node_status(struct backup_access *access, struct b
     Atoll__Node__V1__GetStatusRequest request = pb_node_get_status_request();
     const ProtobufCMessage *output = NULL;
     pb_node_get_status_request_set_node(&request, access->connection->node);
-    enum atl_code code =
-        backup_access_call(access, &atl_rpc_node_v1_Nodes_GetStatus, &request.base, call, &output);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_access_call(access, &atl_rpc_node_v1_Nodes_GetStatus, &request.base, call, &output));
     const Atoll__Node__V1__GetStatusReply *reply = (const void *)output;
     atl_json_encode(&atl_msg_node_v1_GetStatusReply, output, &text, NULL);
     ATL_PBS_JSON_AT_EXIT struct json_object *node = atl_pbs_json_parse(text.data, text.length);
@@ -311,9 +301,7 @@ enum atl_code backup_rest_list_tasks(struct backup_access *access, struct backup
     const char *store = backup_param_text(request, "store", NULL);
     uint64_t start = backup_param_number(request, "start", 0);
     uint64_t limit = backup_param_number(request, "limit", TASKS_DEFAULT);
-    enum atl_code code = backup_params_check(request, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_params_check(request, &call->error));
     struct atl_task_reader *reader = atl_task_reader_new(access->connection->state_dir);
     struct atl_task_info *tasks = NULL;
     size_t count = 0, listed = 0, total = 0;

@@ -34,11 +34,8 @@ static void keep_alive(void *user)
 static enum atl_code begin_backup(struct backup_session *session, struct backup_call *call)
 {
     const struct backup_access *access = session->access;
-    enum atl_code code = backup_call_read_ref(call, true, &session->ref);
-    if (code == ATL_OK)
-        code = backup_access_need(access, session->ref.ns, BACKUP_RIGHT_WRITE, call);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_call_read_ref(call, true, &session->ref));
+    ATL_TRY(backup_access_need(access, session->ref.ns, BACKUP_RIGHT_WRITE, call));
     const struct backup_writer_options options = {
         .user = access->admission->user,
         .on_lookup = keep_alive,
@@ -106,34 +103,31 @@ bool backup_session_is_chunk_call(const struct backup_session *session, const st
 static enum atl_code check_encoded_size(struct backup_call *call)
 {
     uint64_t size = backup_param_need_number(&call->request, "encoded-size");
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK && size != call->body.length)
-        code = atl_fail(&call->error, ATL_E_INVALID, "encoded-size",
-                        "the body has %zu bytes, but encoded-size is %" PRIu64, call->body.length, size);
-    return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    if (size != call->body.length)
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "encoded-size",
+                         "the body has %zu bytes, but encoded-size is %" PRIu64, call->body.length, size));
+    return ATL_OK;
 }
 
 enum atl_code backup_session_begin_chunk(struct backup_session *session, struct backup_call *call,
                                          struct backup_chunk_job *ret_job)
 {
     struct backup_request *request = &call->request;
-    enum atl_code code = backup_request_read_params(request, NULL, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_request_read_params(request, NULL, &call->error));
     ret_job->digest = backup_param_need_digest(request, "digest");
     if (!session->writes) {
-        code = backup_params_check(request, &call->error);
-        if (code == ATL_OK && atl_pbs_digest_map_get(&session->upload.known, &ret_job->digest) == 0)
-            code = atl_fail(&call->error, ATL_E_DENIED, "digest", "no downloaded index has this chunk");
-        return code;
+        ATL_TRY(backup_params_check(request, &call->error));
+        if (atl_pbs_digest_map_get(&session->upload.known, &ret_job->digest) == 0)
+            ATL_TRY(atl_fail(&call->error, ATL_E_DENIED, "digest", "no downloaded index has this chunk"));
+        return ATL_OK;
     }
     size_t slot = 0;
     ret_job->size = backup_param_need_number(request, "size");
-    code = check_encoded_size(call);
-    if (code == ATL_OK && (ret_job->size == 0 || ret_job->size > ATL_PBS_DATA_MAX))
-        code = atl_fail(&call->error, ATL_E_INVALID, "size", "size must be from 1 byte to 16 MiB");
-    return code == ATL_OK ? backup_upload_find(&session->upload, request, is_fixed(call), &slot, &call->error)
-                          : code;
+    ATL_TRY(check_encoded_size(call));
+    if (ret_job->size == 0 || ret_job->size > ATL_PBS_DATA_MAX)
+        ATL_TRY(atl_fail(&call->error, ATL_E_INVALID, "size", "size must be from 1 byte to 16 MiB"));
+    return backup_upload_find(&session->upload, request, is_fixed(call), &slot, &call->error);
 }
 
 enum atl_code backup_session_move_chunk(struct backup_session *session, struct backup_call *call,
@@ -165,11 +159,10 @@ static enum atl_code download(struct backup_session *session, struct backup_call
     const char *name = backup_param_need_text(&call->request, "file-name");
     struct atl_error why = {0};
     call->is_binary = true;
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    if (code == ATL_OK)
-        code = backup_snapshot_read(&session->access->store, &session->ref, name, &call->reply, &call->error);
-    if (code != ATL_OK || atl_pbs_file_kind_of(name) == ATL_PBS_FILE_BLOB)
-        return code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    ATL_TRY(backup_snapshot_read(&session->access->store, &session->ref, name, &call->reply, &call->error));
+    if (atl_pbs_file_kind_of(name) == ATL_PBS_FILE_BLOB)
+        return ATL_OK;
     if (atl_pbs_index_decode(call->reply.data, call->reply.length, &index, &why) != ATL_OK)
         return atl_fail(&call->error, ATL_E_INVALID, NULL, "'%s' is damaged: %s", name, why.text);
     backup_upload_know_index(&session->upload, &index);
@@ -218,19 +211,17 @@ static enum atl_code read_base(struct backup_session *session, struct backup_cal
                                struct atl_buf *bytes, struct atl_pbs_index *ret_index)
 {
     const char *name = backup_param_need_text(&call->request, "archive-name");
-    enum atl_code code = backup_params_check(&call->request, &call->error);
-    return code == ATL_OK ? backup_writer_read_base(session->writer, name, bytes, ret_index, &call->error)
-                          : code;
+    ATL_TRY(backup_params_check(&call->request, &call->error));
+    return backup_writer_read_base(session->writer, name, bytes, ret_index, &call->error);
 }
 
 static enum atl_code get_previous(struct backup_session *session, struct backup_call *call)
 {
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
     call->is_binary = true;
-    enum atl_code code = read_base(session, call, &call->reply, &index);
-    if (code == ATL_OK)
-        backup_upload_know_index(&session->upload, &index);
-    return code;
+    ATL_TRY(read_base(session, call, &call->reply, &index));
+    backup_upload_know_index(&session->upload, &index);
+    return ATL_OK;
 }
 
 static enum atl_code open_index(struct backup_session *session, struct backup_call *call)
@@ -239,11 +230,11 @@ static enum atl_code open_index(struct backup_session *session, struct backup_ca
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     bool reuses = is_fixed(call) && backup_param_text(&call->request, "reuse-csum", NULL) != NULL;
     unsigned int wid = 0;
-    enum atl_code code = reuses ? read_base(session, call, &bytes, &previous) : ATL_OK;
-    if (code == ATL_OK)
-        code = backup_upload_open(&session->upload, &call->request, is_fixed(call), reuses ? &previous : NULL,
-                                  &wid, &call->error);
-    return code == ATL_OK ? backup_call_reply(call, json_object_new_int64(wid)) : code;
+    if (reuses)
+        ATL_TRY(read_base(session, call, &bytes, &previous));
+    ATL_TRY(backup_upload_open(&session->upload, &call->request, is_fixed(call), reuses ? &previous : NULL,
+                               &wid, &call->error));
+    return backup_call_reply(call, json_object_new_int64(wid));
 }
 
 static enum atl_code append_index(struct backup_session *session, struct backup_call *call)
@@ -255,14 +246,12 @@ static enum atl_code close_index(struct backup_session *session, struct backup_c
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     struct backup_open_index closed;
-    enum atl_code code =
-        backup_upload_close(&session->upload, &call->request, is_fixed(call), &closed, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_upload_close(&session->upload, &call->request, is_fixed(call), &closed, &call->error));
     atl_random_bytes_or_abort(closed.index.uuid, sizeof closed.index.uuid);
     closed.index.ctime = atl_clock_wall_seconds();
     atl_pbs_index_encode(&closed.index, &bytes);
-    code = backup_writer_put_file(session->writer, closed.name, &bytes, &closed.index, &call->error);
+    enum atl_code code =
+        backup_writer_put_file(session->writer, closed.name, &bytes, &closed.index, &call->error);
     atl_pbs_index_done(&closed.index);
     return code;
 }
@@ -270,11 +259,8 @@ static enum atl_code close_index(struct backup_session *session, struct backup_c
 static enum atl_code put_blob(struct backup_session *session, struct backup_call *call)
 {
     const char *name = backup_param_need_text(&call->request, "file-name");
-    enum atl_code code = check_encoded_size(call);
-    if (code == ATL_OK)
-        code = backup_upload_add_blob(&session->upload, name, &call->body, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_encoded_size(call));
+    ATL_TRY(backup_upload_add_blob(&session->upload, name, &call->body, &call->error));
     if (strcmp(name, ATL_PBS_MANIFEST_BLOB) == 0)
         return atl_pbs_manifest_decode(call->body.data, call->body.length, &session->manifest, &call->error);
     return backup_writer_put_file(session->writer, name, &call->body, NULL, &call->error);
@@ -303,12 +289,8 @@ static enum atl_code finish(struct backup_session *session, struct backup_call *
     const Atoll__Datastore__V1__Settings *settings = session->access->admitted->store->settings;
     if (session->manifest.json == NULL)
         return atl_fail(&call->error, ATL_E_INVALID, NULL, "the snapshot has no valid manifest");
-    enum atl_code code =
-        backup_upload_check(&session->upload, &session->manifest, &session->ref.snapshot, &call->error);
-    if (code == ATL_OK)
-        code = backup_writer_commit(session->writer, &session->manifest, &call->error);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_upload_check(&session->upload, &session->manifest, &session->ref.snapshot, &call->error));
+    ATL_TRY(backup_writer_commit(session->writer, &session->manifest, &call->error));
     backup_writer_free(ATL_STEAL(session->writer)); /* the client may prune as soon as it has the answer */
     log_session(session, "store-backup-finished", "finished");
     if (settings != NULL && settings->verify_new)
@@ -345,9 +327,9 @@ enum atl_code backup_session_serve(struct backup_session *session, struct backup
     for (size_t i = 0; i < ATL_COUNT(calls); i++) {
         if (calls[i].writes != session->writes || !is_call(call, calls[i].method, calls[i].path))
             continue;
-        enum atl_code code =
-            backup_request_read_params(&call->request, calls[i].has_data ? NULL : &call->body, &call->error);
-        return code == ATL_OK ? calls[i].fn(session, call) : code;
+        ATL_TRY(
+            backup_request_read_params(&call->request, calls[i].has_data ? NULL : &call->body, &call->error));
+        return calls[i].fn(session, call);
     }
     return atl_fail(&call->error, ATL_E_ABSENT, NULL, "no such call: %s /%s", call->request.method,
                     call->request.path);

@@ -70,9 +70,7 @@ static enum atl_code push_chunk(void *user, size_t item, struct backup_checker *
     struct transfer *transfer = user;
     const struct backup_store *store = transfer->copy->work->store;
     const struct atl_pbs_digest *digest = &transfer->missing.digests[item];
-    enum atl_code code = store->driver->read(store->chunks, digest, &checker->blob, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(store->driver->read(store->chunks, digest, &checker->blob, err));
     count_bytes(transfer->copy, checker->blob.length);
     return atl_pbs_upload_chunk(&transfer->upload, digest, atl_pbs_index_length(&transfer->missing, item),
                                 &checker->blob, err);
@@ -107,12 +105,10 @@ static enum atl_code pull_file(struct transfer *transfer, struct atl_error *err)
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
     if (atl_pbs_file_kind_of(file->name) == ATL_PBS_FILE_OTHER)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is neither a blob nor an index", file->name);
-    enum atl_code code = atl_pbs_session_get_file(transfer->session, file->name, &bytes, err);
-    if (code == ATL_OK)
-        code = backup_file_check(file, &bytes, &index, err);
-    if (code == ATL_OK)
-        code = move_chunks(transfer, &index, err);
-    return code == ATL_OK ? backup_writer_put_file(transfer->writer, file->name, &bytes, &index, err) : code;
+    ATL_TRY(atl_pbs_session_get_file(transfer->session, file->name, &bytes, err));
+    ATL_TRY(backup_file_check(file, &bytes, &index, err));
+    ATL_TRY(move_chunks(transfer, &index, err));
+    return backup_writer_put_file(transfer->writer, file->name, &bytes, &index, err);
 }
 
 static enum atl_code pull_manifest(struct transfer *transfer, struct atl_error *err)
@@ -120,13 +116,12 @@ static enum atl_code pull_manifest(struct transfer *transfer, struct atl_error *
     const struct atl_pbs_snapshot *wanted = &transfer->copy->ref.snapshot;
     const struct atl_pbs_snapshot *found = &transfer->manifest.snapshot;
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = atl_pbs_session_get_file(transfer->session, ATL_PBS_MANIFEST_BLOB, &bytes, err);
-    if (code == ATL_OK)
-        code = atl_pbs_manifest_decode(bytes.data, bytes.length, &transfer->manifest, err);
-    if (code == ATL_OK && (found->time != wanted->time || strcmp(found->type, wanted->type) != 0 ||
-                           strcmp(found->id, wanted->id) != 0))
-        code = atl_fail(err, ATL_E_INVALID, NULL, "the manifest belongs to another snapshot");
-    return code;
+    ATL_TRY(atl_pbs_session_get_file(transfer->session, ATL_PBS_MANIFEST_BLOB, &bytes, err));
+    ATL_TRY(atl_pbs_manifest_decode(bytes.data, bytes.length, &transfer->manifest, err));
+    if (found->time != wanted->time || strcmp(found->type, wanted->type) != 0 ||
+        strcmp(found->id, wanted->id) != 0)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the manifest belongs to another snapshot");
+    return ATL_OK;
 }
 
 enum atl_code backup_copy_pull(struct backup_copy *copy, struct atl_error *err)
@@ -134,14 +129,13 @@ enum atl_code backup_copy_pull(struct backup_copy *copy, struct atl_error *err)
     ATL_CLEANUP(transfer_done) struct transfer transfer = {.copy = copy};
     ATL_BUF_AT_EXIT struct atl_buf log = {0};
     const struct backup_writer_options options = {.user = copy->owner, .repairs = copy->repairs};
-    enum atl_code code = backup_writer_begin(copy->work->store, &copy->ref, &options, &transfer.writer, err);
-    if (code == ATL_OK)
-        code = atl_pbs_session_open(copy->client, ATL_PBS_SESSION_READER, &copy->ref.snapshot,
-                                    &transfer.session, err);
-    if (code == ATL_OK)
-        code = pull_manifest(&transfer, err);
-    if (code == ATL_OK && copy->repairs)
-        code = backup_writer_check_original(transfer.writer, &transfer.manifest, err);
+    ATL_TRY(backup_writer_begin(copy->work->store, &copy->ref, &options, &transfer.writer, err));
+    ATL_TRY(atl_pbs_session_open(copy->client, ATL_PBS_SESSION_READER, &copy->ref.snapshot, &transfer.session,
+                                 err));
+    ATL_TRY(pull_manifest(&transfer, err));
+    if (copy->repairs)
+        ATL_TRY(backup_writer_check_original(transfer.writer, &transfer.manifest, err));
+    enum atl_code code = ATL_OK;
     for (; code == ATL_OK && transfer.file < transfer.manifest.file_count; transfer.file++)
         code = pull_file(&transfer, err);
     if (code == ATL_OK && !copy->repairs &&
@@ -168,19 +162,14 @@ static enum atl_code push_file(struct transfer *transfer, struct atl_error *err)
     const struct atl_pbs_file *file = &transfer->manifest.files[transfer->file];
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
-    enum atl_code code =
-        backup_snapshot_read(transfer->copy->work->store, &transfer->copy->ref, file->name, &bytes, err);
-    if (code == ATL_OK)
-        code = backup_file_check(file, &bytes, &index, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_snapshot_read(transfer->copy->work->store, &transfer->copy->ref, file->name, &bytes, err));
+    ATL_TRY(backup_file_check(file, &bytes, &index, err));
     if (atl_pbs_file_kind_of(file->name) == ATL_PBS_FILE_BLOB)
         return atl_pbs_session_put_blob(transfer->session, file->name, &bytes, err);
     learn_previous(transfer, file->name);
-    code = atl_pbs_upload_open(transfer->session, file->name, index.size, NULL, &transfer->upload, err);
-    if (code == ATL_OK)
-        code = move_chunks(transfer, &index, err);
-    return code == ATL_OK ? atl_pbs_upload_close(&transfer->upload, &index, NULL, err) : code;
+    ATL_TRY(atl_pbs_upload_open(transfer->session, file->name, index.size, NULL, &transfer->upload, err));
+    ATL_TRY(move_chunks(transfer, &index, err));
+    return atl_pbs_upload_close(&transfer->upload, &index, NULL, err);
 }
 
 enum atl_code backup_copy_push(struct backup_copy *copy, struct atl_error *err)
@@ -189,12 +178,11 @@ enum atl_code backup_copy_push(struct backup_copy *copy, struct atl_error *err)
     ATL_CLEANUP(transfer_done) struct transfer transfer = {.copy = copy};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     ATL_CLOSE_AT_EXIT int snapshot_fd = -1;
-    enum atl_code code = backup_snapshot_hold(store, &copy->ref, &snapshot_fd, err);
-    if (code == ATL_OK)
-        code = backup_snapshot_read_manifest(store, &copy->ref, &transfer.manifest, err);
-    if (code == ATL_OK)
-        code = atl_pbs_session_open(copy->client, ATL_PBS_SESSION_BACKUP, &copy->ref.snapshot,
-                                    &transfer.session, err);
+    ATL_TRY(backup_snapshot_hold(store, &copy->ref, &snapshot_fd, err));
+    ATL_TRY(backup_snapshot_read_manifest(store, &copy->ref, &transfer.manifest, err));
+    ATL_TRY(atl_pbs_session_open(copy->client, ATL_PBS_SESSION_BACKUP, &copy->ref.snapshot, &transfer.session,
+                                 err));
+    enum atl_code code = ATL_OK;
     for (; code == ATL_OK && transfer.file < transfer.manifest.file_count; transfer.file++)
         code = push_file(&transfer, err);
     if (code == ATL_OK && atl_pbs_manifest_find(&transfer.manifest, ATL_PBS_LOG_BLOB) == NULL &&
@@ -203,8 +191,7 @@ enum atl_code backup_copy_push(struct backup_copy *copy, struct atl_error *err)
     if (code != ATL_OK)
         return code;
     backup_marks_set_verified(&transfer.manifest, NULL, NULL);
-    code = atl_pbs_manifest_encode(&transfer.manifest, &bytes, err);
-    if (code == ATL_OK)
-        code = atl_pbs_session_put_blob(transfer.session, ATL_PBS_MANIFEST_BLOB, &bytes, err);
-    return code == ATL_OK ? atl_pbs_session_finish(transfer.session, err) : code;
+    ATL_TRY(atl_pbs_manifest_encode(&transfer.manifest, &bytes, err));
+    ATL_TRY(atl_pbs_session_put_blob(transfer.session, ATL_PBS_MANIFEST_BLOB, &bytes, err));
+    return atl_pbs_session_finish(transfer.session, err);
 }

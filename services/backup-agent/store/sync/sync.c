@@ -86,8 +86,9 @@ static enum atl_code list_local(struct pair *pair, struct atl_arena *arena, stru
     struct backup_sync_list *list = &pair->local;
     struct backup_refs groups;
     size_t capacity = 0;
-    enum atl_code code =
-        backup_group_list(store, &(const struct backup_scope){.ns = pair->local_ns}, arena, &groups, err);
+    ATL_TRY(
+        backup_group_list(store, &(const struct backup_scope){.ns = pair->local_ns}, arena, &groups, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
         bool is_own =
             strcmp(backup_group_read(store, &groups.items[i], "owner", arena), pair->run->job->owner) == 0;
@@ -139,12 +140,10 @@ static enum atl_code copy_snapshot(struct pair *pair, struct backup_copy *copy, 
 {
     struct run *run = pair->run;
     struct atl_list *names = run->pulls ? &run->local_names : &run->remote_names;
-    enum atl_code code = backup_work_progress(run->work, copy->start, copy->what, err);
-    if (code == ATL_OK && !atl_list_has(names, pair->name))
-        code = run->pulls ? backup_namespace_create(run->work->store, pair->local_ns, err)
-                          : atl_pbs_ensure_namespace(pair->client, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(backup_work_progress(run->work, copy->start, copy->what, err));
+    if (!atl_list_has(names, pair->name))
+        ATL_TRY(run->pulls ? backup_namespace_create(run->work->store, pair->local_ns, err)
+                           : atl_pbs_ensure_namespace(pair->client, err));
     atl_list_add(names, pair->name, &run->arena);
     return run->pulls ? backup_copy_pull(copy, err) : backup_copy_push(copy, err);
 }

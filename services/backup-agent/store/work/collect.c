@@ -49,14 +49,13 @@ static enum atl_code remove_leftovers(const struct backup_store *store, struct a
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_list names;
-    enum atl_code code = backup_folder_list(store->fd, BACKUP_SESSIONS, &arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++)
+    ATL_TRY(backup_folder_list(store->fd, BACKUP_SESSIONS, &arena, &names, err));
+    for (size_t i = 0; i < names.count; i++)
         remove_dead_session(store, names.items[i], &arena);
-    if (code == ATL_OK)
-        code = backup_folder_list(store->fd, BACKUP_TRASH, &arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++)
+    ATL_TRY(backup_folder_list(store->fd, BACKUP_TRASH, &arena, &names, err));
+    for (size_t i = 0; i < names.count; i++)
         backup_folder_remove(store->fd, atl_arena_format(&arena, BACKUP_TRASH "/%s", names.items[i]));
-    return code;
+    return ATL_OK;
 }
 
 static bool is_index_name(const char *name)
@@ -75,18 +74,18 @@ static enum atl_code scan_folder(int fd, const char *path, struct atl_arena *are
         depth += *at == '/';
     if (depth > DEPTH_MAX)
         return atl_fail(err, ATL_E_INVALID, NULL, "the folder '%s' lies too deep", path);
-    enum atl_code code = backup_folder_list(fd, path, arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++) {
+    ATL_TRY(backup_folder_list(fd, path, arena, &names, err));
+    for (size_t i = 0; i < names.count; i++) {
         const char *child = atl_arena_format(arena, "%s/%s", path, names.items[i]);
         struct stat status;
         if (fstatat(fd, child, &status, 0) != 0)
-            code = errno == ENOENT ? ATL_OK : backup_fail_errno(err, "read", child);
+            ATL_TRY(errno == ENOENT ? ATL_OK : backup_fail_errno(err, "read", child));
         else if (S_ISDIR(status.st_mode))
             atl_list_append(folders, child, arena);
         else if (is_index_name(names.items[i]))
             atl_list_append(indexes, child, arena);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code mark_index(struct collection *collection, const char *path, struct atl_error *err)
@@ -115,16 +114,14 @@ static enum atl_code mark_indexes(struct collection *collection, struct atl_erro
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_list folders = atl_list_from_text("ct,host,ns,vm", &arena);
     struct atl_list indexes = {0};
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < folders.count; i++)
-        code = scan_folder(collection->store->fd, folders.items[i], &arena, &folders, &indexes, err);
-    for (size_t i = 0; code == ATL_OK && i < indexes.count; i++) {
-        code = backup_work_progress(collection->work, 0.5 * (double)i / (double)indexes.count,
-                                    "reading the indexes", err);
-        if (code == ATL_OK)
-            code = mark_index(collection, indexes.items[i], err);
+    for (size_t i = 0; i < folders.count; i++)
+        ATL_TRY(scan_folder(collection->store->fd, folders.items[i], &arena, &folders, &indexes, err));
+    for (size_t i = 0; i < indexes.count; i++) {
+        ATL_TRY(backup_work_progress(collection->work, 0.5 * (double)i / (double)indexes.count,
+                                     "reading the indexes", err));
+        ATL_TRY(mark_index(collection, indexes.items[i], err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code mark_pins_of(struct collection *collection, const char *session, struct atl_error *err)
@@ -149,10 +146,10 @@ static enum atl_code mark_pins(struct collection *collection, struct atl_error *
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_list names;
-    enum atl_code code = backup_folder_list(collection->store->fd, BACKUP_SESSIONS, &arena, &names, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++)
-        code = mark_pins_of(collection, names.items[i], err);
-    return code;
+    ATL_TRY(backup_folder_list(collection->store->fd, BACKUP_SESSIONS, &arena, &names, err));
+    for (size_t i = 0; i < names.count; i++)
+        ATL_TRY(mark_pins_of(collection, names.items[i], err));
+    return ATL_OK;
 }
 
 /* A bad copy stays as long as a snapshot misses the chunk, because it may help a recovery. */
@@ -217,16 +214,14 @@ static enum atl_code remove_candidates(struct collection *collection, struct atl
 static enum atl_code sweep(struct collection *collection, struct atl_error *err)
 {
     const struct backup_store *store = collection->store;
-    enum atl_code code = ATL_OK;
-    for (unsigned int prefix = 0; code == ATL_OK && prefix < BACKUP_CHUNK_PREFIXES; prefix++) {
-        code = backup_work_progress(collection->work, 0.5 + 0.5 * prefix / (double)BACKUP_CHUNK_PREFIXES,
-                                    "removing unused chunks", err);
-        if (code == ATL_OK)
-            code = store->driver->list(store->chunks, prefix, on_chunk, collection, err);
-        if (code == ATL_OK && collection->candidates.length >= BATCH_MAX * sizeof(struct candidate))
-            code = remove_candidates(collection, err);
+    for (unsigned int prefix = 0; prefix < BACKUP_CHUNK_PREFIXES; prefix++) {
+        ATL_TRY(backup_work_progress(collection->work, 0.5 + 0.5 * prefix / (double)BACKUP_CHUNK_PREFIXES,
+                                     "removing unused chunks", err));
+        ATL_TRY(store->driver->list(store->chunks, prefix, on_chunk, collection, err));
+        if (collection->candidates.length >= BATCH_MAX * sizeof(struct candidate))
+            ATL_TRY(remove_candidates(collection, err));
     }
-    return code == ATL_OK ? remove_candidates(collection, err) : code;
+    return remove_candidates(collection, err);
 }
 
 static void report(const struct collection *collection)
@@ -265,9 +260,8 @@ static void report(const struct collection *collection)
 static enum atl_code await_removals(const struct backup_store *store, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int edit_fd = -1;
-    enum atl_code code =
-        backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){false, -1}, &edit_fd, err);
-    return code == ATL_OK ? backup_path_sync(store->fd, BACKUP_TRASH, err) : code;
+    ATL_TRY(backup_path_lock(store->fd, BACKUP_EDIT_LOCK, (struct backup_lock){false, -1}, &edit_fd, err));
+    return backup_path_sync(store->fd, BACKUP_TRASH, err);
 }
 
 enum atl_code backup_collect(const struct backup_work *work, struct atl_error *err)

@@ -45,23 +45,22 @@ static enum atl_code check_group(const struct group_move *move, struct backup_re
     ATL_FREE_AT_EXIT char *target = backup_group_path(&move->to, NULL);
     const char *owner = backup_group_read(store, &move->to, "owner", move->arena);
     struct backup_refs present;
-    enum atl_code code = backup_snapshot_list(store, &move->to, move->arena, &present, err);
-    if (code == ATL_OK && present.count > 0 && !move->merges)
+    ATL_TRY(backup_snapshot_list(store, &move->to, move->arena, &present, err));
+    if (present.count > 0 && !move->merges)
         return atl_fail(err, ATL_E_EXISTS, NULL, "the group '%s' already exists", target);
-    if (code == ATL_OK && (present.count > 0 || owner[0] != '\0') &&
+    if ((present.count > 0 || owner[0] != '\0') &&
         strcmp(owner, backup_group_read(store, &move->from, "owner", move->arena)) != 0)
         return atl_fail(err, ATL_E_EXISTS, NULL, "the group '%s' has another owner", target);
-    if (code == ATL_OK)
-        code = backup_snapshot_list(store, &move->from, move->arena, ret_snapshots, err);
-    for (size_t i = 0; code == ATL_OK && i < ret_snapshots->count; i++) {
+    ATL_TRY(backup_snapshot_list(store, &move->from, move->arena, ret_snapshots, err));
+    for (size_t i = 0; i < ret_snapshots->count; i++) {
         ATL_FREE_AT_EXIT char *from = backup_snapshot_path(&ret_snapshots->items[i], NULL);
         ATL_FREE_AT_EXIT char *to = target_path(move, &ret_snapshots->items[i]);
         ATL_CLOSE_AT_EXIT int fd = -1;
-        code = backup_path_exists(store->fd, to)
-                   ? atl_fail(err, ATL_E_EXISTS, NULL, "snapshot '%s' already exists", to)
-                   : lock_folder(store, from, &fd, err);
+        if (backup_path_exists(store->fd, to))
+            return atl_fail(err, ATL_E_EXISTS, NULL, "snapshot '%s' already exists", to);
+        ATL_TRY(lock_folder(store, from, &fd, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The target keeps its own owner and notes. */
@@ -69,13 +68,12 @@ static enum atl_code copy_attributes(const struct group_move *move, struct atl_e
 {
     static const char *const files[] = {"owner", "notes"};
     const struct backup_store *store = move->work->store;
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(files); i++) {
+    for (size_t i = 0; i < ATL_COUNT(files); i++) {
         const char *text = backup_group_read(store, &move->from, files[i], move->arena);
         if (text[0] != '\0' && backup_group_read(store, &move->to, files[i], move->arena)[0] == '\0')
-            code = backup_group_write(store, &move->to, files[i], text, err);
+            ATL_TRY(backup_group_write(store, &move->to, files[i], text, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code move_snapshot(const struct group_move *move, const struct backup_ref *snapshot,
@@ -105,25 +103,16 @@ static enum atl_code move_group(const struct group_move *move, struct atl_error 
     ATL_CLOSE_AT_EXIT int from_fd = -1;
     ATL_CLOSE_AT_EXIT int to_fd = -1;
     struct backup_refs snapshots = {0};
-    enum atl_code code = exclude_collection(move->work, &gc_fd, err);
-    if (code == ATL_OK)
-        code = lock_folder(store, from, &from_fd, err);
-    if (code == ATL_OK)
-        code = backup_folder_make(store->fd, to, err);
-    if (code == ATL_OK)
-        code = lock_folder(store, to, &to_fd, err);
-    if (code == ATL_OK)
-        code = check_group(move, &snapshots, err);
-    if (code == ATL_OK)
-        code = copy_attributes(move, err);
-    for (size_t i = 0; code == ATL_OK && i < snapshots.count; i++)
-        code = move_snapshot(move, &snapshots.items[i], err);
-    if (code == ATL_OK)
-        code = backup_path_sync(store->fd, to, err);
-    if (code == ATL_OK)
-        code = backup_path_sync(store->fd, from, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(exclude_collection(move->work, &gc_fd, err));
+    ATL_TRY(lock_folder(store, from, &from_fd, err));
+    ATL_TRY(backup_folder_make(store->fd, to, err));
+    ATL_TRY(lock_folder(store, to, &to_fd, err));
+    ATL_TRY(check_group(move, &snapshots, err));
+    ATL_TRY(copy_attributes(move, err));
+    for (size_t i = 0; i < snapshots.count; i++)
+        ATL_TRY(move_snapshot(move, &snapshots.items[i], err));
+    ATL_TRY(backup_path_sync(store->fd, to, err));
+    ATL_TRY(backup_path_sync(store->fd, from, err));
     backup_folder_remove(store->fd, from);
     backup_work_log(move->work, "moved %zu snapshots from %s to %s", snapshots.count, from, to);
     return ATL_OK;
@@ -150,7 +139,6 @@ static enum atl_code check_move(const struct backup_work *work, const struct bac
                                 struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    enum atl_code code = ATL_OK;
     for (size_t i = 0; i < names->count; i++) {
         const char *target = target_of(move, names->items[i], &arena);
         if (!atl_pbs_namespace_valid(target))
@@ -159,12 +147,12 @@ static enum atl_code check_move(const struct backup_work *work, const struct bac
             return atl_fail(err, ATL_E_INVALID, "target-ns", "namespace '%s' is both a source and a target",
                             target);
     }
-    for (size_t i = 0; code == ATL_OK && i < groups->count; i++) {
+    for (size_t i = 0; i < groups->count; i++) {
         const struct group_move group = plan_group(work, move, &groups->items[i], &arena);
         struct backup_refs snapshots;
-        code = check_group(&group, &snapshots, err);
+        ATL_TRY(check_group(&group, &snapshots, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* A namespace stays if it still has content, for example below max-depth. */
@@ -183,13 +171,12 @@ enum atl_code backup_move(const struct backup_work *work, const struct backup_mo
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_list names = {0};
     struct backup_refs groups = {0};
-    enum atl_code code = backup_namespace_list(work->store, &move->scope, &arena, &names, err);
-    if (code == ATL_OK)
-        code = backup_group_list(work->store, &move->scope, &arena, &groups, err);
-    if (code == ATL_OK)
-        code = check_move(work, move, &names, &groups, err);
-    for (size_t i = 0; code == ATL_OK && i < names.count; i++)
-        code = backup_namespace_create(work->store, target_of(move, names.items[i], &arena), err);
+    ATL_TRY(backup_namespace_list(work->store, &move->scope, &arena, &names, err));
+    ATL_TRY(backup_group_list(work->store, &move->scope, &arena, &groups, err));
+    ATL_TRY(check_move(work, move, &names, &groups, err));
+    for (size_t i = 0; i < names.count; i++)
+        ATL_TRY(backup_namespace_create(work->store, target_of(move, names.items[i], &arena), err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
         const struct group_move group = plan_group(work, move, &groups.items[i], &arena);
         code = backup_work_progress(work, (double)i / (double)groups.count, "moving", err);

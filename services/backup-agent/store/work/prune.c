@@ -55,7 +55,8 @@ enum atl_code backup_prune(const struct backup_work *work, const struct backup_s
     struct backup_refs groups;
     size_t removed = 0;
     size_t total = 0;
-    enum atl_code code = backup_group_list(work->store, scope, &arena, &groups, err);
+    ATL_TRY(backup_group_list(work->store, scope, &arena, &groups, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
         struct backup_prune_plan plan = {0};
         code = backup_work_progress(work, (double)i / (double)groups.count, "pruning", err);

@@ -41,16 +41,14 @@ static enum atl_code visit_files(struct verification *verification, const struct
 {
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = backup_snapshot_read_manifest(verification->store, ref, &manifest, err);
-    for (size_t i = 0; code == ATL_OK && i < manifest.file_count; i++) {
+    ATL_TRY(backup_snapshot_read_manifest(verification->store, ref, &manifest, err));
+    for (size_t i = 0; i < manifest.file_count; i++) {
         ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index index = {0};
-        code = backup_snapshot_read(verification->store, ref, manifest.files[i].name, &bytes, err);
-        if (code == ATL_OK)
-            code = backup_file_check(&manifest.files[i], &bytes, &index, err);
-        if (code == ATL_OK)
-            code = fn(verification, &manifest.files[i], &index, err);
+        ATL_TRY(backup_snapshot_read(verification->store, ref, manifest.files[i].name, &bytes, err));
+        ATL_TRY(backup_file_check(&manifest.files[i], &bytes, &index, err));
+        ATL_TRY(fn(verification, &manifest.files[i], &index, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code gather_index(struct verification *verification, const struct atl_pbs_file *file,
@@ -135,14 +133,14 @@ static enum atl_code check_batch(struct verification *verification, double start
                                        .what = "finding chunks",
                                        .start = start,
                                        .end = start};
-    enum atl_code code = backup_work_parallel(verification->work, &parallel, err);
-    if (code != ATL_OK || parallel.count == 0)
-        return code;
+    ATL_TRY(backup_work_parallel(verification->work, &parallel, err));
+    if (parallel.count == 0)
+        return ATL_OK;
     qsort(verification->batch, parallel.count, sizeof(struct chunk), by_position);
     parallel.fn = check_chunk;
     parallel.what = "checking chunks";
     parallel.end = end;
-    code = backup_work_parallel(verification->work, &parallel, err);
+    enum atl_code code = backup_work_parallel(verification->work, &parallel, err);
     for (size_t i = 0; code == ATL_OK && i < parallel.count; i++) {
         if (verification->batch[i].result == RESULT_BAD)
             code = mark_bad(verification, i, err);
@@ -216,7 +214,8 @@ static enum atl_code select_snapshots(const struct backup_store *store, const st
                                       struct atl_error *err)
 {
     struct backup_refs groups;
-    enum atl_code code = backup_group_list(store, &verify->scope, arena, &groups, err);
+    ATL_TRY(backup_group_list(store, &verify->scope, arena, &groups, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
         struct backup_refs all;
         code = backup_snapshot_list(store, &groups.items[i], arena, &all, err);
@@ -234,19 +233,18 @@ static enum atl_code select_snapshots(const struct backup_store *store, const st
 static enum atl_code verify_all(struct verification *verification, const struct backup_refs *wanted,
                                 struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
     size_t judged = 0;
-    for (size_t i = 0; code == ATL_OK && i < wanted->count; i++) {
+    for (size_t i = 0; i < wanted->count; i++) {
         double start = (double)judged / (double)wanted->count;
         (void)visit_files(verification, &wanted->items[i], gather_index, NULL); /* the judging reports it */
-        code = backup_work_progress(verification->work, start, "reading the indexes", err);
-        if (code != ATL_OK || (verification->batch_count < BATCH_CHUNKS && i + 1 < wanted->count))
+        ATL_TRY(backup_work_progress(verification->work, start, "reading the indexes", err));
+        if (verification->batch_count < BATCH_CHUNKS && i + 1 < wanted->count)
             continue;
-        code = check_batch(verification, start, (double)(i + 1) / (double)wanted->count, err);
-        for (; code == ATL_OK && judged <= i; judged++)
+        ATL_TRY(check_batch(verification, start, (double)(i + 1) / (double)wanted->count, err));
+        for (; judged <= i; judged++)
             judge_snapshot(verification, &wanted->items[judged]);
     }
-    return code;
+    return ATL_OK;
 }
 
 /* Clients parse the UPID in a manifest, and expect one number more than ours has. */

@@ -101,11 +101,8 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
 {
     const Atoll__Lxc__V1__CreateRequest *request = restore->request;
     struct compute_ct_doc saved;
-    enum atl_code code = compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, err);
-    if (code == ATL_OK)
-        code = choose_volumes(saved.now->config, request, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, err));
+    ATL_TRY(choose_volumes(saved.now->config, request, arena, err));
     Atoll__Lxc__V1__Config *config = saved.now->config;
     for (size_t i = 0; request->unique && i < config->n_net; i++)
         if (config->net[i]->value != NULL)
@@ -118,7 +115,7 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
                         "a restored container needs a new root volume, such as local:8");
     compute_ct_fill_macs(config, NULL, restore->random, restore->mac_prefix, arena);
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
-    code = atl_validate(&atl_msg_lxc_v1_Config, &config->base, errors);
+    enum atl_code code = atl_validate(&atl_msg_lxc_v1_Config, &config->base, errors);
     if (code != ATL_OK)
         return atl_fail(err, code, errors->items[0].field, "%s in the backup: %s; give another value",
                         errors->items[0].field, errors->items[0].text);

@@ -247,21 +247,13 @@ enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config, const str
     add_identity(&build);
     add_environment(&build);
     add_isolation(&build);
-    enum atl_code code = add_features(&build);
-    if (code == ATL_OK)
-        code = compute_ct_build_mounts(&build);
-    if (code == ATL_OK)
-        code = compute_ct_build_devices(&build);
-    if (code == ATL_OK)
-        code = compute_ct_build_net(&build);
-    if (code == ATL_OK)
-        code = add_arguments(&build, raw, raw_count);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(add_features(&build));
+    ATL_TRY(compute_ct_build_mounts(&build));
+    ATL_TRY(compute_ct_build_devices(&build));
+    ATL_TRY(compute_ct_build_net(&build));
+    ATL_TRY(add_arguments(&build, raw, raw_count));
     compute_ct_build_limits(&build);
-    code = add_raw(&build, raw, raw_count);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(add_raw(&build, raw, raw_count));
     build.plan.seccomp = seccomp_text(&build);
     *ret_plan = build.plan;
     return ATL_OK;

@@ -30,9 +30,7 @@ enum atl_code compute_ct_build_devices(struct compute_ct_build *build)
     for (size_t i = 0; i < config->n_dev; i++) {
         const Atoll__Lxc__V1__Dev *dev = config->dev[i]->value;
         char *slot = atl_arena_format(build->arena, "dev%" PRIu32, config->dev[i]->index);
-        enum atl_code code = check_device(build, slot, dev);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_device(build, slot, dev));
         Atoll__Lxc__V1__Device *device = pb_lxc_device_new(build->arena);
         device->slot = slot;
         device->path = dev->path;

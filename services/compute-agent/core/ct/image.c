@@ -171,11 +171,12 @@ enum atl_code compute_ct_image_find(const char *arch, compute_ct_image_read_fn *
         search.arch = "386";
     if (strcmp(arch, "armhf") == 0)
         search.arch = "arm";
-    enum atl_code code =
-        read_member("oci-layout", user) != NULL ? find_in_layout(&search) : find_in_docker_archive(&search);
-    if (code == ATL_OK)
-        *ret_image = search.image;
-    return code;
+    if (read_member("oci-layout", user) != NULL)
+        ATL_TRY(find_in_layout(&search));
+    else
+        ATL_TRY(find_in_docker_archive(&search));
+    *ret_image = search.image;
+    return ATL_OK;
 }
 
 /* --- the user --- */
@@ -329,9 +330,8 @@ static enum atl_code adapt_to_application(struct compute_ct_doc *doc, const char
         if (net != NULL && !net->has_host_managed)
             pb_lxc_net_set_host_managed(net, true);
     }
-    enum atl_code code =
-        add_raw(doc, "lxc.mount.entry", "tmpfs dev/shm tmpfs nosuid,nodev,create=dir 0 0", err);
-    return code == ATL_OK && stop_signal[0] == '\0' ? add_raw(doc, "lxc.signal.halt", "SIGTERM", err) : code;
+    ATL_TRY(add_raw(doc, "lxc.mount.entry", "tmpfs dev/shm tmpfs nosuid,nodev,create=dir 0 0", err));
+    return stop_signal[0] == '\0' ? add_raw(doc, "lxc.signal.halt", "SIGTERM", err) : ATL_OK;
 }
 
 enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *settings, struct atl_error *err)
@@ -345,18 +345,18 @@ enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *set
     if (!is_number(uid) || !is_number(gid) ||
         (stop_signal[0] != '\0' && compute_ct_signal(stop_signal, SIGRTMIN_LINUX) == 0))
         return atl_fail(err, ATL_E_INVALID, field, "the image has an invalid user or stop signal");
-    enum atl_code code = apply_command(doc, object, err);
-    for (size_t i = 0; code == ATL_OK && i < count_items(env); i++)
-        code = apply_variable(doc, as_text(json_object_array_get_idx(env, i)), err);
+    ATL_TRY(apply_command(doc, object, err));
+    for (size_t i = 0; i < count_items(env); i++)
+        ATL_TRY(apply_variable(doc, as_text(json_object_array_get_idx(env, i)), err));
     const char *const lines[][3] = {/* key, value, default */
                                     {"lxc.signal.halt", stop_signal, ""},
                                     {"lxc.init.gid", gid, "0"},
                                     {"lxc.init.uid", uid, "0"},
                                     {"lxc.init.cwd", folder, ""}};
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(lines); i++)
+    for (size_t i = 0; i < ATL_COUNT(lines); i++)
         if (strcmp(lines[i][1], lines[i][2]) != 0)
-            code = add_raw(doc, lines[i][0], lines[i][1], err);
-    if (code == ATL_OK && !runs_init_system(doc->now->config))
-        code = adapt_to_application(doc, stop_signal, err);
-    return code;
+            ATL_TRY(add_raw(doc, lines[i][0], lines[i][1], err));
+    if (!runs_init_system(doc->now->config))
+        ATL_TRY(adapt_to_application(doc, stop_signal, err));
+    return ATL_OK;
 }

@@ -35,9 +35,7 @@ static enum atl_code add_mount(struct compute_ct_build *build, struct compute_ct
     if (is_folder && (mount->quota || mount->keepattrs))
         return atl_fail(build->err, ATL_E_INVALID, mount->slot, "%s: not possible for a folder of the host",
                         mount->quota ? "quota" : "keepattrs");
-    enum atl_code code = map_ids(build, mount, idmap);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(map_ids(build, mount, idmap));
     mount->by_liblxc = is_folder && plan->mount_count > 0 && mount->uid_map == NULL;
     plan->mounts = atl_arena_grow(build->arena, plan->mounts, plan->mount_count, &build->mount_capacity,
                                   sizeof(*plan->mounts));
@@ -105,9 +103,7 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
 {
     const char *slot = atl_arena_format(build->arena, "mp%" PRIu32, index);
     const char *target = mp->mp != NULL ? compute_ct_path_tidy(mp->mp, build->arena) : NULL;
-    enum atl_code code = check_target(build, slot, target);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_target(build, slot, target));
     if (mp->volume == NULL)
         return atl_fail(build->err, ATL_E_INVALID, slot, "volume: a value is required");
     bool bind = compute_ct_volume_kind(mp->volume) == COMPUTE_CT_HOST_PATH;
@@ -115,9 +111,7 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
     if (bind && !compute_ct_path_is_clean(volume))
         return atl_fail(build->err, ATL_E_INVALID, slot, "volume: '%s' is not a plain absolute path",
                         mp->volume);
-    code = check_once(build, slot, mp);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_once(build, slot, mp));
     struct compute_ct_mount mount = {.slot = slot,
                                      .volume = volume,
                                      .target = target,
@@ -126,9 +120,7 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
                                      .ro = mp->ro,
                                      .quota = mp->quota,
                                      .keepattrs = mp->keepattrs};
-    code = add_mount(build, &mount, mp->idmap);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(add_mount(build, &mount, mp->idmap));
     atl_assert(target != NULL);
     const char *source =
         mount.by_liblxc ? volume : atl_arena_format(build->arena, "%s/%s", build->host_info->run_dir, slot);

@@ -77,9 +77,7 @@ enum atl_code compute_ct_build_net(struct compute_ct_build *build)
                 strcmp(config->net[other]->value->name, slot->value->name) == 0)
                 return atl_fail(build->err, ATL_E_INVALID, field, "name: '%s' is used by net%" PRIu32 " too",
                                 slot->value->name, config->net[other]->index);
-        enum atl_code code = add_net(build, slot->index, slot->value);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(add_net(build, slot->index, slot->value));
     }
     return ATL_OK;
 }

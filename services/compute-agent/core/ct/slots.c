@@ -222,10 +222,9 @@ enum atl_code compute_ct_check_snapshot(struct compute_ct_doc *doc, uint32_t vmi
                                         struct atl_error *err)
 {
     const struct compute_snapshots file = compute_ct_snapshots(doc);
-    enum atl_code code = check_changeable(doc, err);
-    if (code == ATL_OK)
-        code = compute_snapshots_check_name(&file, name, err);
-    return code == ATL_OK ? check_all_owned(doc, vmid, err) : code;
+    ATL_TRY(check_changeable(doc, err));
+    ATL_TRY(compute_snapshots_check_name(&file, name, err));
+    return check_all_owned(doc, vmid, err);
 }
 
 static enum atl_code find_snapshot(struct compute_ct_doc *doc, const char *name, bool complete,
@@ -242,8 +241,8 @@ enum atl_code compute_ct_check_has_snapshot(struct compute_ct_doc *doc, const ch
                                             struct atl_error *err)
 {
     const struct atl_section *section = NULL;
-    enum atl_code code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
-    return code == ATL_OK ? find_snapshot(doc, name, complete, &section, err) : code;
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err));
+    return find_snapshot(doc, name, complete, &section, err);
 }
 
 enum atl_code compute_ct_check_template(struct compute_ct_doc *doc, uint32_t vmid, bool running,
@@ -254,8 +253,8 @@ enum atl_code compute_ct_check_template(struct compute_ct_doc *doc, uint32_t vmi
         return atl_fail(err, ATL_E_STATE, NULL, "you can't convert a CT to template if the CT is running");
     if (compute_snapshots_count(&file) > 0)
         return atl_fail(err, ATL_E_STATE, NULL, "a container with snapshots cannot become a template");
-    enum atl_code code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
-    return code == ATL_OK ? check_all_owned(doc, vmid, err) : code;
+    ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err));
+    return check_all_owned(doc, vmid, err);
 }
 
 static bool is_occupied(const struct compute_ct_doc *doc, const char *name)
@@ -307,10 +306,10 @@ static enum atl_code check_give(const struct compute_ct_doc *doc, const struct c
                         "an unused volume has no path; move it to unusedN");
     if (count_uses(doc->now->config, volume, doc->arena) > 1 || is_pending(doc, volume))
         return atl_fail(err, ATL_E_STATE, NULL, "another mount point or a pending change uses '%s'", volume);
-    enum atl_code code = atl_digest_check(target->digest, request->target_digest, err);
-    if (code == ATL_OK && !is_unused(name))
-        code = check_path_is_free(target, find_mp(doc->now->config, request->volume, doc->arena), err);
-    return code == ATL_OK ? check_changeable(target, err) : code;
+    ATL_TRY(atl_digest_check(target->digest, request->target_digest, err));
+    if (!is_unused(name))
+        ATL_TRY(check_path_is_free(target, find_mp(doc->now->config, request->volume, doc->arena), err));
+    return check_changeable(target, err);
 }
 
 enum atl_code compute_ct_check_move(const struct compute_ct_doc *doc, const struct compute_ct_doc *target,
@@ -323,13 +322,9 @@ enum atl_code compute_ct_check_move(const struct compute_ct_doc *doc, const stru
     if (volume == NULL)
         return atl_fail(err, ATL_E_INVALID, "volume", "%s is not set, or is a path of the host",
                         request->volume);
-    enum atl_code code = check_changeable(doc, err);
-    if (code == ATL_OK)
-        code = atl_digest_check(doc->digest, request->digest, err);
-    if (code == ATL_OK)
-        code = check_owned(request->volume, volume, request->vmid, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_changeable(doc, err));
+    ATL_TRY(atl_digest_check(doc->digest, request->digest, err));
+    ATL_TRY(check_owned(request->volume, volume, request->vmid, err));
     const char *snapshot = compute_ct_snapshot_of_volume(doc, volume);
     if (running && !is_unused(request->volume))
         return atl_fail(err, ATL_E_STATE, NULL, "cannot move volumes of a running container");
@@ -351,14 +346,11 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
     const struct compute_snapshots file = compute_ct_snapshots(source);
     const struct atl_section *section = &source->sections[0];
     const char *lock = compute_ct_doc_lock(source);
-    enum atl_code code = ATL_OK;
     if (request->snapname == NULL || compute_guest_lock_is(lock, "destroyed") ||
         compute_guest_lock_is(lock, ATL_IMPORT_LOCK))
-        code = compute_guest_check_unlocked(&compute_ct_kind, lock, err);
+        ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     else
-        code = find_snapshot(source, request->snapname, true, &section, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(find_snapshot(source, request->snapname, true, &section, err));
     if (running && request->snapname == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "a running container can be cloned only from a snapshot");
     struct compute_ct_doc clone;
@@ -374,10 +366,9 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
     for (size_t i = 0; i < config->n_net; i++)
         if (config->net[i]->value != NULL)
             config->net[i]->value->hwaddr = NULL;
-    code = check_root_is_volume(&clone, err);
-    if (code == ATL_OK)
-        *ret_clone = clone;
-    return code;
+    ATL_TRY(check_root_is_volume(&clone, err));
+    *ret_clone = clone;
+    return ATL_OK;
 }
 
 void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct compute_ct_doc *target,

@@ -296,12 +296,11 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
     size_t later_count = 0;
     for (size_t i = 0; i < count; i++) {
         const bool is_empty = params[i].value[0] == '\0';
-        enum atl_code code =
-            is_empty ? remove_setting(doc, &(const struct compute_ct_update){.running = update->running},
-                                      params[i].name, change, err)
-                     : check_settable(doc, params[i].name, params[i].value, err);
-        if (code != ATL_OK)
-            return code;
+        if (is_empty)
+            ATL_TRY(remove_setting(doc, &(const struct compute_ct_update){.running = update->running},
+                                   params[i].name, change, err));
+        else
+            ATL_TRY(check_settable(doc, params[i].name, params[i].value, err));
         if (is_empty)
             continue;
         cancel_pending_delete(doc, params[i].name);
@@ -423,9 +422,7 @@ static enum atl_code check_still_template(const Atoll__Lxc__V1__Config *config, 
 static enum atl_code check_digest_and_lock(const struct compute_ct_doc *doc,
                                            const struct compute_ct_update *update, struct atl_error *err)
 {
-    enum atl_code code = atl_digest_check(doc->digest, update->digest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(doc->digest, update->digest, err));
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
 }
 
@@ -434,9 +431,7 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
 {
     struct compute_ct_change change = {0};
     char name[COMPUTE_CT_NAME];
-    enum atl_code code = check_digest_and_lock(doc, update, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_digest_and_lock(doc, update, err));
     bool was_template = doc->now->config->template_;
     const char **old_pending = pending_volumes(doc);
     for (const char *at = update->revert; compute_ct_next_name(&at, name);) {
@@ -449,9 +444,7 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
     for (const char *at = update->remove; compute_ct_next_name(&at, name);) {
         if (strcmp(name, "lock") == 0)
             continue; /* check_digest_and_lock() has found none */
-        code = remove_setting(doc, update, name, &change, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(remove_setting(doc, update, name, &change, err));
     }
     if (update->set != NULL) {
         Atoll__Lxc__V1__Config *set = pb_lxc_config_new(doc->arena);
@@ -459,15 +452,12 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
         compute_ct_fill_macs(set, all_nets(doc), update->random, update->mac_prefix, doc->arena);
         struct compute_ct_update filled = *update;
         filled.set = set;
-        code = apply_settings(doc, &filled, &change, err);
+        ATL_TRY(apply_settings(doc, &filled, &change, err));
     }
-    if (code == ATL_OK && was_template)
-        code = check_still_template(doc->now->config, err);
-    if (code == ATL_OK)
-        code = check_freed(doc, &change, err);
-    if (code == ATL_OK)
-        code = remember_reverted_volumes(doc, old_pending, &change, err);
-    if (code == ATL_OK)
-        *ret_change = change;
-    return code;
+    if (was_template)
+        ATL_TRY(check_still_template(doc->now->config, err));
+    ATL_TRY(check_freed(doc, &change, err));
+    ATL_TRY(remember_reverted_volumes(doc, old_pending, &change, err));
+    *ret_change = change;
+    return ATL_OK;
 }

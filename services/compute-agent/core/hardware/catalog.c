@@ -215,9 +215,9 @@ static enum atl_code check_place(const struct compute_catalog *catalog,
 {
     struct compute_place place = {.node = ""};
     size_t count = 0;
-    enum atl_code code = read_place(catalog, text, &place, err);
-    if (code != ATL_OK || catalog->kind == COMPUTE_PCI)
-        return code;
+    ATL_TRY(read_place(catalog, text, &place, err));
+    if (catalog->kind == COMPUTE_PCI)
+        return ATL_OK;
     (void)compute_catalog_places(catalog, entry, place.node, &count);
     return count == 0 ? ATL_OK : atl_fail(err, ATL_E_INVALID, "map", "node '%s' has two entries", place.node);
 }

@@ -34,15 +34,9 @@ enum atl_code compute_host_parse_entries(const char *text, const char *private_t
     struct compute_host_sections entries = no_entries();
     struct compute_host_sections secrets = no_entries();
     struct compute_host_sections built_in = no_entries();
-    enum atl_code code = compute_host_parse_sections(&entries, text, arena, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_parse_sections(&secrets, private_text, arena, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_parse_sections(&built_in, built_in_text, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_parse_sections(&entries, text, arena, err));
+    ATL_TRY(compute_host_parse_sections(&secrets, private_text, arena, err));
+    ATL_TRY(compute_host_parse_sections(&built_in, built_in_text, arena, err));
     for (size_t i = 0; i < entries.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries.items[i].message;
         const Atoll__Notification__V1__Entry *secret = compute_host_find_section(&secrets, entry->name);
@@ -114,9 +108,7 @@ enum atl_code compute_host_check_entry(const struct compute_host_sections *entri
     struct compute_host_webhook webhook;
     bool matches = false;
     sample.title = sample.severity = atl_arena_strdup(arena, "info");
-    enum atl_code code = check_required(entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_required(entry, err));
     for (size_t i = 0; i < entry->n_target; i++) {
         const Atoll__Notification__V1__Entry *target = compute_host_find_section(entries, entry->target[i]);
         if (target == NULL || strcmp(target->type, "matcher") == 0)
@@ -139,10 +131,7 @@ static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
 {
     struct compute_host_pairs given;
     struct compute_host_pairs stored = {0};
-    enum atl_code code =
-        compute_host_parse_pairs(change->secret, change->n_secret, "secret", arena, &given, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_parse_pairs(change->secret, change->n_secret, "secret", arena, &given, err));
     if (compute_host_parse_pairs(entry->secret, entry->n_secret, "secret", arena, &stored, NULL) != ATL_OK)
         return ATL_OK;
     for (size_t i = 0; i < given.count; i++)
@@ -162,9 +151,7 @@ enum atl_code compute_host_merge_entry(Atoll__Notification__V1__Entry *entry,
     bool keeps_secret = (entry->password != NULL && change->password == NULL) ||
                         (entry->token != NULL && change->token == NULL) ||
                         (entry->n_secret > 0 && change->n_secret == 0);
-    enum atl_code code = fill_secrets(entry, change, arena, &keeps_secret, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fill_secrets(entry, change, arena, &keeps_secret, err));
     bool moves = differs(change->server, entry->server) || differs(change->url, entry->url) ||
                  differs(change->mode, entry->mode) || (change->has_port && change->port != entry->port);
     const bool gives_address = change->server != NULL || change->url != NULL;

@@ -71,9 +71,7 @@ enum atl_code compute_host_check_hosts(const char *text, const char *old_text, c
         return atl_fail(err, ATL_E_INVALID, "data", "the value is not text");
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
         atl_buf_printf(&out, "%s\n", line);
-        enum atl_code code = check_line(line, lines.number, node, &reach, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_line(line, lines.number, node, &reach, err));
     }
     if (reach < find_reach(old_text, node, arena))
         return atl_fail(err, ATL_E_INVALID, "data",

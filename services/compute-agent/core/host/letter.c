@@ -134,13 +134,8 @@ enum atl_code compute_host_write_webhook(const Atoll__Notification__V1__Entry *t
     struct compute_host_pairs secrets;
     struct compute_host_pairs headers;
     const struct compute_host_values values = {message, &secrets};
-    enum atl_code code =
-        compute_host_parse_pairs(target->secret, target->n_secret, "secret", arena, &secrets, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_parse_pairs(target->header, target->n_header, "header", arena, &headers, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_parse_pairs(target->secret, target->n_secret, "secret", arena, &secrets, err));
+    ATL_TRY(compute_host_parse_pairs(target->header, target->n_header, "header", arena, &headers, err));
     struct compute_host_webhook webhook = {.headers =
                                                atl_arena_array(arena, const char *, headers.count + 2)};
     for (size_t i = 0; i < secrets.count; i++) {
@@ -149,25 +144,18 @@ enum atl_code compute_host_write_webhook(const Atoll__Notification__V1__Entry *t
                             secrets.items[i].name);
         atl_list_add(&webhook.secrets, secrets.items[i].value, arena);
     }
-    code = render_setting("url", target->url, &values, COMPUTE_HOST_URL, arena, &webhook.url, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(render_setting("url", target->url, &values, COMPUTE_HOST_URL, arena, &webhook.url, err));
     for (size_t i = 0; i < headers.count; i++) {
         char *value = NULL;
-        code =
-            render_setting("header", headers.items[i].value, &values, COMPUTE_HOST_LINE, arena, &value, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(
+            render_setting("header", headers.items[i].value, &values, COMPUTE_HOST_LINE, arena, &value, err));
         if (strpbrk(value, "\r\n") != NULL)
             return atl_fail(err, ATL_E_INVALID, "header", "the header %s has a line break",
                             headers.items[i].name);
         webhook.headers[i] = atl_arena_format(arena, "%s: %s", headers.items[i].name, value);
     }
-    if (target->method == NULL || strcmp(target->method, "get") != 0) {
-        code = write_body(target, &headers, &values, arena, &webhook, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (target->method == NULL || strcmp(target->method, "get") != 0)
+        ATL_TRY(write_body(target, &headers, &values, arena, &webhook, err));
     *ret_webhook = webhook;
     return ATL_OK;
 }

@@ -178,9 +178,7 @@ static enum atl_code parse_paragraphs(struct compute_host_sources *sources, stru
             line++;
             continue;
         }
-        enum atl_code code = parse_paragraph(sources, &line, arena, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(parse_paragraph(sources, &line, arena, err));
     }
     return ATL_OK;
 }
@@ -199,9 +197,7 @@ enum atl_code compute_host_parse_sources(const char *text, bool is_deb822, struc
         sources.lines[sources.line_count++] = line;
     }
     sources.entries = atl_arena_array(arena, struct compute_host_source, sources.line_count + 1);
-    enum atl_code code = (is_deb822 ? parse_paragraphs : parse_list)(&sources, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY((is_deb822 ? parse_paragraphs : parse_list)(&sources, arena, err));
     *ret_sources = sources;
     return ATL_OK;
 }

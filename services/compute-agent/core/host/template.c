@@ -193,11 +193,8 @@ enum atl_code compute_host_render(const char *template, const struct compute_hos
         if (close == NULL)
             return atl_fail(err, ATL_E_INVALID, NULL, "the template does not close a '{{'");
         atl_buf_add(&out, template, (size_t)(open - template));
-        enum atl_code code =
-            add_expression(&out, open + braces, (size_t)(close - open) - braces, values,
-                           is_raw && context == COMPUTE_HOST_JSON ? COMPUTE_HOST_TEXT : context, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(add_expression(&out, open + braces, (size_t)(close - open) - braces, values,
+                               is_raw && context == COMPUTE_HOST_JSON ? COMPUTE_HOST_TEXT : context, err));
         template = close + braces;
     }
     if (out.length >= OUTPUT_MAX_BYTES)

@@ -80,9 +80,7 @@ enum atl_code compute_host_plan_upgrade(const Atoll__Node__V1__UpgradeRequest *r
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "node %s is being upgraded; wait, or run 'atoll node cancel-upgrade'",
                         compute_host_find_turn(last)->node);
-    enum atl_code code = compute_host_require_all_nodes(status, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_require_all_nodes(status, err));
     for (size_t i = 0; i < status->n_entry; i++)
         if (strcmp(status->entry[i]->type, "node") == 0)
             atl_list_add(&members, status->entry[i]->name, arena);

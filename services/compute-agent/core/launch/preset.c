@@ -176,9 +176,7 @@ enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
         return atl_fail(err, ATL_E_INVALID, holder, "this drive holds the image; use another one");
     if (facts->drivers != NULL && find_user_of(&expansion, preset, "{drivers}") == NULL)
         return atl_fail(err, ATL_E_INVALID, "drivers", "the preset '%s' needs no drivers", preset->id);
-    enum atl_code code = decode_settings(&expansion, preset, table, &plan.config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(decode_settings(&expansion, preset, table, &plan.config, err));
     if (given != NULL)
         atl_message_merge(table, plan.config, given, arena);
     *ret_plan = plan;

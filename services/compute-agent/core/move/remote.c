@@ -21,11 +21,8 @@ static enum atl_code check_sections(const struct atl_section *sections, size_t c
 
 static enum atl_code read_vm(struct compute_remote_guest *guest, const char *text, struct atl_error *err)
 {
-    enum atl_code code = compute_file_read(text, strlen(text), guest->arena, &guest->vm, err);
-    if (code == ATL_OK)
-        code = check_sections(guest->vm.sections, guest->vm.count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_file_read(text, strlen(text), guest->arena, &guest->vm, err));
+    ATL_TRY(check_sections(guest->vm.sections, guest->vm.count, err));
     const Atoll__Qemu__V1__Config *config = guest->vm.main->config;
     const char *const *devices = compute_move_devices(config, guest->arena);
     if (devices[0] != NULL)
@@ -48,11 +45,8 @@ static enum atl_code read_vm(struct compute_remote_guest *guest, const char *tex
 
 static enum atl_code read_ct(struct compute_remote_guest *guest, const char *text, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_doc_read(text, strlen(text), guest->arena, &guest->ct, err);
-    if (code == ATL_OK)
-        code = check_sections(guest->ct.sections, guest->ct.count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_doc_read(text, strlen(text), guest->arena, &guest->ct, err));
+    ATL_TRY(check_sections(guest->ct.sections, guest->ct.count, err));
     const Atoll__Lxc__V1__Config *config = guest->ct.now->config;
     if (config->n_dev > 0)
         return refuse(atl_arena_format(guest->arena, "dev%" PRIu32, config->dev[0]->index),
@@ -74,10 +68,12 @@ enum atl_code compute_remote_read(const struct compute_guest_kind *kind, const c
                                   struct atl_error *err)
 {
     struct compute_remote_guest guest = {.kind = kind, .arena = arena};
-    enum atl_code code = kind == &compute_vm_kind ? read_vm(&guest, text, err) : read_ct(&guest, text, err);
-    if (code == ATL_OK)
-        *ret_guest = guest;
-    return code;
+    if (kind == &compute_vm_kind)
+        ATL_TRY(read_vm(&guest, text, err));
+    else
+        ATL_TRY(read_ct(&guest, text, err));
+    *ret_guest = guest;
+    return ATL_OK;
 }
 
 const char *compute_remote_lock(const struct compute_remote_guest *guest)

@@ -41,9 +41,7 @@ enum atl_code compute_backup_write_config(const struct compute_file *file, struc
     struct compute_file copy;
     struct compute_file current;
     compute_file_write(file, &whole);
-    enum atl_code code = compute_file_read(whole.data, whole.length, file->arena, &copy, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_file_read(whole.data, whole.length, file->arena, &copy, err));
     compute_file_new(file->arena, &current);
     current.sections[0] = copy.sections[0];
     current.main = copy.main;
@@ -328,10 +326,9 @@ enum atl_code compute_restore_plan(const struct compute_restore_input *input, st
         .arena = arena,
         .plan = {.config = pb_qemu_config_new(arena), .restore = pb_qemu_restore_new(arena), .omitted = ""}};
     size_t count = 0;
-    enum atl_code code = read_settings(&planner, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_settings(&planner, err));
     clear_origin(planner.plan.config, input->unique, arena);
+    enum atl_code code = ATL_OK;
     for (const struct compute_disk *disk = compute_disks(planner.plan.config, arena);
          code == ATL_OK && disk->name != NULL; disk++)
         code = plan_disk(&planner, compute_disk_find(planner.plan.config, disk->name, arena), err);

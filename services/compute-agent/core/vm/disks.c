@@ -153,9 +153,7 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
     Atoll__Qemu__V1__Config *config =
         running && !is_unused_name(name) ? file->pending->config : file->main->config;
     const char *value = is_unused_name(name) ? volid : compute_setting_get(from, from_name, arena);
-    enum atl_code code = compute_setting_set(config, name, value, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_setting_set(config, name, value, arena, err));
     compute_disk_set_volume(compute_disk_find(config, name, arena), volid, arena);
     (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {

@@ -618,9 +618,7 @@ static enum atl_code for_names(struct update *update, const char *field, const c
             update->file->main->state->lock = NULL;
             continue;
         }
-        enum atl_code code = check_name(update, field, name, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_name(update, field, name, err));
         if (strcmp(field, "delete") == 0 && update->change->set != NULL &&
             compute_setting_given(update->change->set, name))
             return atl_fail(err, ATL_E_INVALID, field,

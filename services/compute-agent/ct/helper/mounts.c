@@ -136,16 +136,19 @@ static enum atl_code mount_volume(const Atoll__Lxc__V1__Mount *mount_, const cha
     struct stat info;
     uint32_t root_id = mount_->has_root_id ? mount_->root_id : map != NULL ? map->first : 0;
     bool is_image = mount_->image || (stat(mount_->source, &info) == 0 && S_ISBLK(info.st_mode));
-    enum atl_code code = mount_->format && is_image ? format_image(mount_->source, root_id, err) : ATL_OK;
-    if (code == ATL_OK)
-        code = is_image ? mount_image(mount_, target, err) : mount_folder(mount_, target, err);
-    if (code == ATL_OK && mount_->format && !is_image && map != NULL && chown(target, root_id, root_id) != 0)
-        code =
-            atl_fail(err, ATL_E_IO, NULL, "cannot change the owner of '%s' to the container's root user: %s",
-                     mount_->source, strerror(errno));
-    if (code == ATL_OK && mount_->uid_map != NULL && mount_->gid_map != NULL)
-        code = compute_ct_mount_map_ids(mount_, target, err);
-    return code;
+    if (mount_->format && is_image)
+        ATL_TRY(format_image(mount_->source, root_id, err));
+    if (is_image)
+        ATL_TRY(mount_image(mount_, target, err));
+    else
+        ATL_TRY(mount_folder(mount_, target, err));
+    if (mount_->format && !is_image && map != NULL && chown(target, root_id, root_id) != 0)
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "cannot change the owner of '%s' to the container's root user: %s", mount_->source,
+                        strerror(errno));
+    if (mount_->uid_map != NULL && mount_->gid_map != NULL)
+        ATL_TRY(compute_ct_mount_map_ids(mount_, target, err));
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_mount_volumes(const char *folder, Atoll__Lxc__V1__Mount *const *mounts, size_t count,
@@ -158,11 +161,9 @@ enum atl_code compute_ct_mount_volumes(const char *folder, Atoll__Lxc__V1__Mount
             return atl_fail(err, ATL_E_LIMIT, NULL, "the path '%s' is too long", folder);
         if (mkdir(target, 0755) != 0 && errno != EEXIST)
             return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", target, strerror(errno));
-        enum atl_code code = mount_volume(mounts[i], target, map, err);
-        if (code == ATL_OK && mounts[i]->inherit != NULL)
-            code = inherit_attributes(folder, mounts[i], target, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(mount_volume(mounts[i], target, map, err));
+        if (mounts[i]->inherit != NULL)
+            ATL_TRY(inherit_attributes(folder, mounts[i], target, err));
     }
     return ATL_OK;
 }

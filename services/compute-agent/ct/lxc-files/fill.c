@@ -159,9 +159,7 @@ static enum atl_code fill_piece(struct fill_op *op, struct compute_ct_deferred *
         file->done_bytes = file->size_bytes;
         return ATL_OK;
     }
-    enum atl_code code = fetch_piece(op, &request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(fetch_piece(op, &request, err));
     if (!write_piece(fd, file, op->buffer, request.size) ||
         (is_finished(file) && /* Linux has removed the mark of a file without a name */
          fanotify_mark(COMPUTE_CT_FANOTIFY_FD, FAN_MARK_REMOVE, FAN_OPEN_PERM, fd, NULL) != 0 &&

@@ -98,8 +98,7 @@ static enum atl_code add_file(struct compute_ct_live *live, int fd, const struct
 
 static enum atl_code receive_files(struct compute_ct_live *live, int socket_fd, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK) {
+    while (true) {
         struct notice notice = {0};
         ATL_CLEANUP(atl_descriptors_close) struct atl_descriptors passed = {0};
         const ssize_t got = atl_descriptors_receive(socket_fd, &notice, sizeof notice, &passed);
@@ -109,9 +108,9 @@ static enum atl_code receive_files(struct compute_ct_live *live, int socket_fd, 
         if (passed.count == 0)
             return atl_fail(err, notice.error.code == ATL_E_UNAVAILABLE ? ATL_E_UNAVAILABLE : ATL_E_IO, NULL,
                             "%s", notice.error.text);
-        code = add_file(live, passed.fds[0], &notice, err);
+        ATL_TRY(add_file(live, passed.fds[0], &notice, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* A child supervises the sandbox, while this process receives the files. */

@@ -50,9 +50,7 @@ static enum atl_code run_spec(struct atl_error *err)
         op.names.references_max = ATL_FILE_STREAM_REFERENCES_MAX;
         return compute_ct_live_restore(spec, run_in_sandbox, &op, err);
     }
-    enum atl_code code = compute_ct_files_mount(spec, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_files_mount(spec, err));
     const char *root = atl_arena_format(&arena, "%s%s", spec->folder, spec->restore ? "/rootfs" : "");
     return compute_ct_sandbox_run(root, spec->map, spec->has_monitor ? GIVEN_SCRATCH_FD : -1, run_in_sandbox,
                                   &op, err);

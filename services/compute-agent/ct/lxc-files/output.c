@@ -34,9 +34,8 @@ enum atl_code compute_ct_output_init(struct compute_ct_output *output, const Ato
     output->writer.user = &output->meter;
     if (spec->pxar)
         return ATL_OK;
-    enum atl_code code = add_text(output, ATL_TAR_CONFIG, spec->config != NULL ? spec->config : "", err);
-    return code == ATL_OK && spec->firewall != NULL ? add_text(output, ATL_TAR_FIREWALL, spec->firewall, err)
-                                                    : code;
+    ATL_TRY(add_text(output, ATL_TAR_CONFIG, spec->config != NULL ? spec->config : "", err));
+    return spec->firewall != NULL ? add_text(output, ATL_TAR_FIREWALL, spec->firewall, err) : ATL_OK;
 }
 
 void compute_ct_output_done(struct compute_ct_output *output)

@@ -59,10 +59,10 @@ enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
         .on_reference = spec->live ? compute_ct_defer_file : NULL,
         .user = &op};
     ATL_CLOSE_AT_EXIT int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum atl_code code =
-        spec->pxar ? extract_pxar(root, &options, err) : extract_tar(root, &options, names, err);
-    if (code != ATL_OK)
-        return code;
+    if (spec->pxar)
+        ATL_TRY(extract_pxar(root, &options, err));
+    else
+        ATL_TRY(extract_tar(root, &options, names, err));
     char rest[4096];
     while (!spec->live && atl_read_all(COMPUTE_CT_STREAM_FD, rest, sizeof rest) > 0) {
         /* The decompressor verifies its checksum at the end. */

@@ -42,9 +42,9 @@ static enum atl_code receive_stamps(struct atl_key_table *stamps, struct atl_err
     const struct atl_pxar_source source = atl_file_stream_source(stream);
     uint8_t record[ATL_KEY_RECORD_SIZE];
     for (uint64_t offset = 0;; offset += sizeof record) {
-        enum atl_code code = source.read(source.user, offset, record, sizeof record, err);
-        if (code != ATL_OK || memcmp(record, end, sizeof end) == 0)
-            return code;
+        ATL_TRY(source.read(source.user, offset, record, sizeof record, err));
+        if (memcmp(record, end, sizeof end) == 0)
+            return ATL_OK;
         atl_key_table_put_record(stamps, record);
     }
 }
@@ -157,33 +157,28 @@ static enum atl_code save_running(struct save_op *op, const Atoll__Lxc__V1__File
                                   struct atl_error *err)
 {
     op->meter = (struct compute_ct_meter){.label = "copying", .limit_kib_s = spec->limit_kib_s};
-    enum atl_code code = sync_volumes(spec, err);
-    if (code == ATL_OK)
-        code = compute_ct_walk_files(
-            &(struct compute_ct_walk){.spec = spec, .is_draft = true, .visit = draft_file, .user = op}, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sync_volumes(spec, err));
+    ATL_TRY(compute_ct_walk_files(
+        &(struct compute_ct_walk){.spec = spec, .is_draft = true, .visit = draft_file, .user = op}, err));
     op->meter.limit_kib_s = 0;
     compute_ct_control_send("freeze");
     compute_ct_control_wait();
-    code =
-        compute_ct_walk_files(&(struct compute_ct_walk){.spec = spec, .visit = stage_entry, .user = op}, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_walk_files(&(struct compute_ct_walk){.spec = spec, .visit = stage_entry, .user = op},
+                                  err));
     compute_ct_control_send("thaw");
     compute_ct_control_wait();
     if (ftruncate(COMPUTE_CT_SCRATCH_FD, (off_t)op->scratch_end) != 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot write to scratch space: %s", strerror(errno));
-    for (size_t i = 0; code == ATL_OK && i < op->staged_count; i++) {
+    for (size_t i = 0; i < op->staged_count; i++) {
         const struct atl_pxar_entry *entry = &op->staged[i].entry;
         const struct atl_file_content content = {COMPUTE_CT_SCRATCH_FD, op->staged[i].start,
                                                  entry->is_reference ? 0 : entry->size};
-        code = compute_ct_output_add(op->output, entry, &content, err);
+        ATL_TRY(compute_ct_output_add(op->output, entry, &content, err));
     }
     /* If the storage has rejected a cached page, a read may have returned other data. */
-    if (code == ATL_OK && fdatasync(COMPUTE_CT_SCRATCH_FD) != 0)
+    if (fdatasync(COMPUTE_CT_SCRATCH_FD) != 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot write to scratch space: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err)

@@ -55,12 +55,11 @@ static enum atl_code share_volumes(const Atoll__Lxc__V1__FilesSpec *spec, struct
 
 static enum atl_code mount_volumes(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err)
 {
-    enum atl_code code = compute_ct_mounts_isolate(err);
-    if (code == ATL_OK)
-        code = cover_folder(spec->folder, err);
-    for (size_t i = 0; code == ATL_OK && i < spec->n_volume; i++)
-        code = compute_ct_mount_volumes(spec->folder, &spec->volume[i]->mount, 1, spec->map, err);
-    return code;
+    ATL_TRY(compute_ct_mounts_isolate(err));
+    ATL_TRY(cover_folder(spec->folder, err));
+    for (size_t i = 0; i < spec->n_volume; i++)
+        ATL_TRY(compute_ct_mount_volumes(spec->folder, &spec->volume[i]->mount, 1, spec->map, err));
+    return ATL_OK;
 }
 
 /* The volumes are new, so no link lies on the way. */
@@ -96,13 +95,15 @@ enum atl_code compute_ct_files_mount(const Atoll__Lxc__V1__FilesSpec *spec, stru
     struct mount_attr attributes = {.attr_set = MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC |
                                                 (spec->restore ? 0 : MOUNT_ATTR_RDONLY)};
     qsort(spec->volume, spec->n_volume, sizeof(void *), compare_paths); /* outer volumes first */
-    enum atl_code code = spec->has_monitor ? share_volumes(spec, err) : mount_volumes(spec, err);
-    for (size_t i = 1; code == ATL_OK && spec->restore && i < spec->n_volume; i++)
-        code = attach_volume(spec, spec->volume[i], err);
-    if (code == ATL_OK &&
-        mount_setattr(AT_FDCWD, spec->folder, AT_RECURSIVE, &attributes, sizeof attributes) != 0)
+    if (spec->has_monitor)
+        ATL_TRY(share_volumes(spec, err));
+    else
+        ATL_TRY(mount_volumes(spec, err));
+    for (size_t i = 1; spec->restore && i < spec->n_volume; i++)
+        ATL_TRY(attach_volume(spec, spec->volume[i], err));
+    if (mount_setattr(AT_FDCWD, spec->folder, AT_RECURSIVE, &attributes, sizeof attributes) != 0)
         return fail_mount(spec->folder, err);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_files_sync(const Atoll__Lxc__V1__FilesSpec *spec, const char *folder,

@@ -64,8 +64,9 @@ static enum atl_code visit_entry(struct walker *walker, size_t volume, const cha
         entry.stamp = stamp_of(walker, path, info);
     if (walk->is_draft)
         return entry.kind == ATL_PXAR_FILE ? walk->visit(&entry, name, walk->user, err) : ATL_OK;
-    const enum atl_code code = name != NULL ? atl_walker_complete(walker->files, &item, &entry, err) : ATL_OK;
-    return code == ATL_OK ? walk->visit(&entry, name, walk->user, err) : code;
+    if (name != NULL)
+        ATL_TRY(atl_walker_complete(walker->files, &item, &entry, err));
+    return walk->visit(&entry, name, walk->user, err);
 }
 
 /* --- folders --- */
@@ -174,12 +175,10 @@ static enum atl_code walk_folder(struct walker *walker, struct folder *folder, c
         return atl_fail(err, ATL_E_LIMIT, NULL, "the folders in '/%.200s' are nested too deeply",
                         folder->path);
     folder->fd = fd;
-    enum atl_code code = visit_entry(walker, folder->volume, folder->path, fd >= 0 ? "." : NULL, &info, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(visit_entry(walker, folder->volume, folder->path, fd >= 0 ? "." : NULL, &info, err));
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     folder->arena = &arena;
-    code = walk_names(walker, folder, err);
+    enum atl_code code = walk_names(walker, folder, err);
     folder->arena = NULL;
     return code;
 }

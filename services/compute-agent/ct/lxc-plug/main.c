@@ -41,11 +41,8 @@ static enum atl_code open_plugger(struct plugger *plugger, struct atl_error *err
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     char *run_dir = atl_arena_strdup(&plugger->arena, plugger->folder);
-    const enum atl_code code =
-        atl_fs_read(atl_arena_format(&plugger->arena, "%s/" COMPUTE_CT_PORTS, plugger->folder),
-                    REQUEST_BYTES_MAX, NULL, &bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_read(atl_arena_format(&plugger->arena, "%s/" COMPUTE_CT_PORTS, plugger->folder),
+                        REQUEST_BYTES_MAX, NULL, &bytes, err));
     for (int i = 0; i < 2 && strrchr(run_dir, '/') != NULL; i++)
         *strrchr(run_dir, '/') = '\0';
     plugger->request =

@@ -62,8 +62,8 @@ static enum atl_code show_quota_device(const Atoll__Lxc__V1__StartSpec *spec,
         is_device ? atl_strdup(volume->source) : atl_format("/dev/loop%u", minor(info.st_dev));
     ATL_FREE_AT_EXIT char *entry = atl_format("%s %s none bind,create=file 0 0", device, device + 1);
     ATL_FREE_AT_EXIT char *rule = atl_format("b %u:%u r", major(info.st_dev), minor(info.st_dev));
-    enum atl_code code = add_setting(container, "lxc.mount.entry", entry, err);
-    return code == ATL_OK ? add_rule(spec, container, "allow", rule, err) : code;
+    ATL_TRY(add_setting(container, "lxc.mount.entry", entry, err));
+    return add_rule(spec, container, "allow", rule, err);
 }
 
 /* The run folder may be mounted with nodev, so the nodes get a file system of their own. */
@@ -83,11 +83,12 @@ static enum atl_code prepare_nodes(const Atoll__Lxc__V1__StartSpec *spec, struct
 enum atl_code compute_ct_pass_devices(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container,
                                       struct atl_error *err)
 {
-    enum atl_code code = spec->n_device > 0 ? prepare_nodes(spec, container, err) : ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < spec->n_device; i++)
-        code = pass_device(spec, spec->device[i], container, err);
-    for (size_t i = 0; code == ATL_OK && i < spec->n_mount; i++)
+    if (spec->n_device > 0)
+        ATL_TRY(prepare_nodes(spec, container, err));
+    for (size_t i = 0; i < spec->n_device; i++)
+        ATL_TRY(pass_device(spec, spec->device[i], container, err));
+    for (size_t i = 0; i < spec->n_mount; i++)
         if (spec->mount[i]->quota)
-            code = show_quota_device(spec, spec->mount[i], container, err);
-    return code;
+            ATL_TRY(show_quota_device(spec, spec->mount[i], container, err));
+    return ATL_OK;
 }

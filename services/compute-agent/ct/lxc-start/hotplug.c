@@ -137,12 +137,10 @@ static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int gues
 {
     ATL_FREE_AT_EXIT char *staged = atl_format("%s/%s", spec->folder, spec->mount->slot);
     (void)umount2(staged, MNT_DETACH); /* left by an attempt that failed */
-    enum atl_code code = compute_ct_mount_volumes(spec->folder, &spec->mount, 1, spec->map, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_mount_volumes(spec->folder, &spec->mount, 1, spec->map, err));
     ATL_CLOSE_AT_EXIT int own_mounts = open_namespace(getpid(), "mnt");
     ATL_CLOSE_AT_EXIT int tree = open_tree(AT_FDCWD, staged, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    code = enter_namespace(guest_mounts, err);
+    enum atl_code code = enter_namespace(guest_mounts, err);
     (void)setfsgid(spec->map != NULL ? spec->map->first : 0); /* they return the former ids */
     (void)setfsuid(spec->map != NULL ? spec->map->first : 0);
     ATL_CLOSE_AT_EXIT int target = code == ATL_OK ? create_folder(spec->target) : -1;
@@ -167,10 +165,10 @@ static enum atl_code set_hostname(const Atoll__Lxc__V1__HotplugSpec *spec, struc
     if (names >= 0 && fstat(names, &guest) == 0 && stat("/proc/self/ns/uts", &own) == 0 &&
         own.st_ino == guest.st_ino)
         return atl_fail(err, ATL_E_STATE, NULL, "the container shares the host's name");
-    enum atl_code code = enter_namespace(names, err);
-    if (code == ATL_OK && sethostname(spec->hostname, strlen(spec->hostname)) != 0)
+    ATL_TRY(enter_namespace(names, err));
+    if (sethostname(spec->hostname, strlen(spec->hostname)) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot set the host name: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code write_files(void *user, struct atl_error *err)
@@ -182,15 +180,15 @@ enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec, struct
 {
     ATL_CLOSE_AT_EXIT int monitor_mounts = open_namespace(spec->monitor, "mnt");
     ATL_CLOSE_AT_EXIT int guest_mounts = open_namespace(spec->init, "mnt");
-    enum atl_code code = spec->veth != NULL ? change_interface(spec, err) : ATL_OK;
-    if (code == ATL_OK && spec->hostname != NULL)
-        code = set_hostname(spec, err);
-    if (code == ATL_OK)
-        code = enter_namespace(monitor_mounts, err);
-    if (code == ATL_OK && spec->mount != NULL)
+    if (spec->veth != NULL)
+        ATL_TRY(change_interface(spec, err));
+    if (spec->hostname != NULL)
+        ATL_TRY(set_hostname(spec, err));
+    ATL_TRY(enter_namespace(monitor_mounts, err));
+    if (spec->mount != NULL)
         return add_mount(spec, guest_mounts, err);
-    if (code != ATL_OK || spec->setup == NULL)
-        return code;
+    if (spec->setup == NULL)
+        return ATL_OK;
     ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);
     return compute_ct_sandbox_run(root, spec->map, -1, write_files, spec->setup, err);
 }

@@ -46,11 +46,10 @@ static enum atl_code prepare_root(const Atoll__Lxc__V1__StartSpec *spec, struct 
         if (access(spec->bind[i]->source, F_OK) != 0)
             return atl_fail(err, ATL_E_STATE, NULL, "%s: %s %s", spec->bind[i]->slot, spec->bind[i]->source,
                             errno == ENOENT ? "does not exist" : "is not accessible");
-    enum atl_code code = compute_ct_mounts_isolate(err);
-    if (code == ATL_OK)
-        code = compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err);
-    if (code != ATL_OK || spec->setup == NULL)
-        return code;
+    ATL_TRY(compute_ct_mounts_isolate(err));
+    ATL_TRY(compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err));
+    if (spec->setup == NULL)
+        return ATL_OK;
     ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);
     COMPUTE_CT_ZONE_AT_EXIT struct compute_ct_zone zone;
     compute_ct_zone_init(&zone, spec->setup);

@@ -74,9 +74,7 @@ enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_mon
         atl_format("init %d %llu\nmonitor %d %llu\n", (int)init, init_start, (int)monitor, monitor_start);
     ATL_FREE_AT_EXIT char *path = atl_format("%s/run", folder);
     const struct atl_fs_replace_options options = {.mode = 0666};
-    enum atl_code code = atl_fs_replace(path, text, strlen(text), &options, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_replace(path, text, strlen(text), &options, err));
     *ret_monitor = monitor;
     (void)fputs(text, stdout); /* informational; programs read the file */
     return ATL_OK;

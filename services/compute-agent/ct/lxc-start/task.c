@@ -90,12 +90,9 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
     struct compute_ct_host host;
     struct compute_ct_run now;
     int lock = -1;
-    enum atl_code code = compute_ct_host_probe(atl_task_run_dir(task), &host, err);
-    if (code == ATL_OK)
-        code = compute_ct_lock(&host, spec->vmid, is_task_stopped, task, &lock,
-                               err); /* held until the process ends */
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_ct_host_probe(atl_task_run_dir(task), &host, err));
+    ATL_TRY(compute_ct_lock(&host, spec->vmid, is_task_stopped, task, &lock,
+                            err)); /* held until the process ends */
     if (compute_ct_running(&host, spec->vmid, &now)) {
         atl_task_log(task, "CT %" PRIu32 " already running", spec->vmid);
         return ATL_OK;
@@ -115,7 +112,7 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
                                            .config_size = spec->config.len,
                                            .seccomp = spec->seccomp.data,
                                            .seccomp_size = spec->seccomp.len};
-    code = compute_ct_start_files(&host, spec->vmid, &texts, err);
+    enum atl_code code = compute_ct_start_files(&host, spec->vmid, &texts, err);
     if (code == ATL_OK)
         code = start_in_child(spec->start, err);
     if (code == ATL_OK)

@@ -99,8 +99,7 @@ enum atl_code compute_ct_renew_host_keys(const Atoll__Lxc__V1__UnpackSpec *spec,
     if (spec->setup == NULL || !spec->setup->first || strcmp(spec->setup->ostype, "unmanaged") == 0 ||
         !has_ssh_folder(root))
         return ATL_OK;
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(types); i++)
-        code = generate_key(spec, types[i], &arena, &files[2 * i], err);
-    return code == ATL_OK ? compute_ct_sandbox_run(root, spec->map, -1, replace_keys, files, err) : code;
+    for (size_t i = 0; i < ATL_COUNT(types); i++)
+        ATL_TRY(generate_key(spec, types[i], &arena, &files[2 * i], err));
+    return compute_ct_sandbox_run(root, spec->map, -1, replace_keys, files, err);
 }

@@ -12,9 +12,7 @@ static enum atl_code list_protected(struct compute_host *host, int64_t since, st
                                     struct atl_list *unread, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
-    enum atl_code code = compute_host_read_storages(host, "backup", &storages, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_storages(host, "backup", &storages, err));
     for (size_t i = 0; i < storages->n_entry; i++) {
         Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
         const void *output = NULL;
@@ -47,9 +45,7 @@ static enum atl_code list_settled(struct compute_host *host, int64_t now, struct
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const char *known = atl_arena_format(
         host->arena, "\n%s", compute_host_read_optional(host, compute_host_state_path(host, ARRIVALS)));
-    enum atl_code code = compute_host_read_resources(host, "vm", &guests, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = guests->entry[i];
         if (row->node == NULL || strcmp(row->node, host->node) != 0)
@@ -72,14 +68,10 @@ enum atl_code compute_host_check_backups(struct compute_host *host, struct compu
     struct atl_list lacking = {0};
     struct atl_list protected = {0};
     struct atl_list unread = {0};
-    enum atl_code code = list_settled(host, checks->own.now, &lacking, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_settled(host, checks->own.now, &lacking, err));
     if (lacking.count == 0)
         return ATL_OK;
-    code = list_protected(host, checks->own.now - RECENT_S, &protected, &unread, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_protected(host, checks->own.now - RECENT_S, &protected, &unread, err));
     for (size_t i = 0; i < protected.count; i++)
         atl_list_remove(&lacking, protected.items[i]);
     if (lacking.count == 0)

@@ -42,10 +42,7 @@ static enum atl_code check_disks(struct compute_host *host, struct compute_host_
                                  struct atl_error *err)
 {
     char *report = NULL;
-    enum atl_code code =
-        run_smartctl(host, (const char *const[]){"smartctl", "--json", "--scan", NULL}, &report, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(run_smartctl(host, (const char *const[]){"smartctl", "--json", "--scan", NULL}, &report, err));
     ATL_JSON_AT_EXIT json_object *scan = atl_json_parse(report, strlen(report));
     json_object *device = NULL;
     for (size_t i = 0; (device = atl_json_item(scan, "devices", i)) != NULL; i++) {
@@ -206,11 +203,9 @@ static enum atl_code check_clock(struct compute_host *host, struct compute_host_
     if (adjtimex(&state) >= 0)
         answer = atl_arena_strdup(host->arena, (state.status & STA_UNSYNC) != 0 ? "no" : "yes");
     else {
-        enum atl_code code = compute_host_run(
+        ATL_TRY(compute_host_run(
             host, (const char *const[]){"timedatectl", "show", "--value", "--property=NTPSynchronized", NULL},
-            10 * ATL_SECOND, &answer, err);
-        if (code != ATL_OK)
-            return code;
+            10 * ATL_SECOND, &answer, err));
     }
     if (strncmp(answer, "no", 2) == 0)
         (void)compute_host_add_finding(
@@ -224,9 +219,7 @@ static enum atl_code check_cluster(struct compute_host *host, struct compute_hos
                                    struct atl_error *err)
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
-    enum atl_code code = compute_host_read_status(host, &status, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_status(host, &status, err));
     for (size_t i = 0; i < status->n_entry; i++)
         if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online &&
             strcmp(status->entry[i]->name, host->node) < 0)

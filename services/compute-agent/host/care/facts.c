@@ -8,11 +8,8 @@ enum atl_code compute_host_read_status(struct compute_host *host,
                                        struct atl_error *err)
 {
     const void *output = NULL;
-    enum atl_code code =
-        compute_host_call(host, &atl_rpc_cluster_v1_Cluster_GetStatus,
-                          &pb_cluster_get_status_request_new(host->arena)->base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_call(host, &atl_rpc_cluster_v1_Cluster_GetStatus,
+                              &pb_cluster_get_status_request_new(host->arena)->base, &output, err));
     *ret_status = output;
     return ATL_OK;
 }
@@ -24,10 +21,7 @@ enum atl_code compute_host_read_resources(struct compute_host *host, const char 
     Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
     const void *output = NULL;
     request.type = atl_arena_strdup(host->arena, type);
-    enum atl_code code =
-        compute_host_call(host, &atl_rpc_cluster_v1_Cluster_ListResources, &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_call(host, &atl_rpc_cluster_v1_Cluster_ListResources, &request.base, &output, err));
     *ret_rows = output;
     return ATL_OK;
 }
@@ -41,10 +35,7 @@ enum atl_code compute_host_read_storages(struct compute_host *host, const char *
     pb_storage_list_on_node_request_set_node(&request, host->node);
     pb_storage_list_on_node_request_set_enabled(&request, true);
     pb_storage_list_on_node_request_set_content(&request, content);
-    enum atl_code code =
-        compute_host_call(host, &atl_rpc_storage_v1_Storage_ListOnNode, &request.base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_call(host, &atl_rpc_storage_v1_Storage_ListOnNode, &request.base, &output, err));
     *ret_rows = output;
     return ATL_OK;
 }

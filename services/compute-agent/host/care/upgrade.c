@@ -24,9 +24,7 @@ struct upgrade {
 
 static enum atl_code read_run(struct compute_host *host, struct upgrade *upgrade, struct atl_error *err)
 {
-    enum atl_code code = compute_host_tree_read(host, ".state/compute/upgrade", &upgrade->file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, ".state/compute/upgrade", &upgrade->file, err));
     upgrade->run =
         (void *)atl_unpack(&atl_msg_node_v1_UpgradeRun, upgrade->file.bytes, upgrade->file.size, host->arena);
     if (upgrade->run == NULL)
@@ -60,18 +58,10 @@ static enum atl_code begin_upgrade(struct compute_host *host, const void *input,
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
     struct upgrade upgrade;
-    enum atl_code code = read_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_status(host, &status, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_plan_upgrade(input, upgrade.run, status, host->arena, &upgrade.run, err);
-    if (code != ATL_OK)
-        return code;
-    code = save_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_run(host, &upgrade, err));
+    ATL_TRY(compute_host_read_status(host, &status, err));
+    ATL_TRY(compute_host_plan_upgrade(input, upgrade.run, status, host->arena, &upgrade.run, err));
+    ATL_TRY(save_run(host, &upgrade, err));
     call_next_node(host, upgrade.run);
     return ATL_OK;
 }
@@ -80,9 +70,7 @@ static enum atl_code get_upgrade(struct compute_host *host, const void *input, s
 {
     (void)input;
     struct upgrade upgrade;
-    enum atl_code code = read_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_run(host, &upgrade, err));
     host->output = &upgrade.run->base;
     return ATL_OK;
 }
@@ -91,9 +79,7 @@ static enum atl_code cancel_upgrade(struct compute_host *host, const void *input
 {
     (void)input;
     struct upgrade upgrade;
-    enum atl_code code = read_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_run(host, &upgrade, err));
     if (compute_host_find_turn(upgrade.run) == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "no upgrade is running");
     compute_host_find_turn(upgrade.run)->error =
@@ -122,9 +108,7 @@ static enum atl_code check_node(struct compute_host *host, Atoll__Node__V1__Upgr
     if (strcmp(record->restart, "always") == 0 && !compute_host_is_installed(host))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "systemd does not run this node, so it cannot restart itself; use --restart manual");
-    enum atl_code code = compute_host_refresh_packages(host, false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_refresh_packages(host, false, err));
     return compute_host_note_guests(host, record, err);
 }
 
@@ -140,13 +124,9 @@ static enum atl_code prepare_restart(struct compute_host *host, Atoll__Node__V1_
 {
     if (strcmp(record->restart, "never") == 0)
         return ATL_OK;
-    enum atl_code code = compute_host_wait_until(host, compute_host_require_empty, ATL_MINUTE, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_call(host, &atl_rpc_ceph_v1_CephNode_ExpectRestart,
-                             &pb_task_nothing_new(host->arena)->base, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_wait_until(host, compute_host_require_empty, ATL_MINUTE, err));
+    ATL_TRY(compute_host_call(host, &atl_rpc_ceph_v1_CephNode_ExpectRestart,
+                              &pb_task_nothing_new(host->arena)->base, NULL, err));
     record->boot = identify_boot(host);
     return ATL_OK;
 }
@@ -169,12 +149,8 @@ static enum atl_code restart(struct compute_host *host, const Atoll__Node__V1__U
 static enum atl_code bring_back(struct compute_host *host, Atoll__Node__V1__UpgradeNode *record,
                                 struct atl_error *err)
 {
-    enum atl_code code = compute_host_wait_for_services(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_return_guests(host, record, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_wait_for_services(host, err));
+    ATL_TRY(compute_host_return_guests(host, record, err));
     return compute_host_wait_for_ha(host, record, err);
 }
 
@@ -215,22 +191,14 @@ static enum atl_code run_steps(struct compute_host *host, struct upgrade *upgrad
     if (record->boot != NULL)
         first = ATL_COUNT(steps) - 1;
     for (size_t i = first; i < ATL_COUNT(steps); i++) {
-        enum atl_code code = enter_step(host, upgrade, record, steps[i].name, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(enter_step(host, upgrade, record, steps[i].name, err));
         atl_task_log(host->task, "%s", steps[i].text);
         atl_task_progress(host->task, (double)i / (double)count, "%s", steps[i].text);
-        code = compute_host_wait_for_cluster(host, err);
-        if (code != ATL_OK)
-            return code;
-        code = steps[i].run(host, record, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_wait_for_cluster(host, err));
+        ATL_TRY(steps[i].run(host, record, err));
         if (!awaits_restart(host, record))
             continue;
-        code = enter_step(host, upgrade, record, steps[i].name, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(enter_step(host, upgrade, record, steps[i].name, err));
         return restart(host, record, err);
     }
     return enter_step(host, upgrade, record, "done", err);
@@ -266,9 +234,7 @@ static enum atl_code check_turn(struct compute_host *host, const void *input, st
     (void)input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct upgrade upgrade;
-    enum atl_code code = read_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_run(host, &upgrade, err));
     const Atoll__Node__V1__UpgradeNode *record = find_own_turn(host, &upgrade);
     Atoll__Node__V1__UpgradeNode *other = record == NULL ? compute_host_find_turn(upgrade.run) : NULL;
     if (other != NULL && compute_host_is_restart_overdue(other, atl_clock_wall_seconds()))
@@ -288,13 +254,11 @@ static enum atl_code upgrade_node(struct compute_host *host, const void *input, 
     struct upgrade upgrade;
     if (compute_host_lock(host, "upgrade", ATL_SECOND, &lock, NULL) != ATL_OK)
         return ATL_OK; /* another task was faster */
-    enum atl_code code = read_run(host, &upgrade, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_run(host, &upgrade, err));
     Atoll__Node__V1__UpgradeNode *record = find_own_turn(host, &upgrade);
     if (record == NULL)
         return ATL_OK;
-    code = run_steps(host, &upgrade, record, err);
+    enum atl_code code = run_steps(host, &upgrade, record, err);
     if (code == ATL_OK && strcmp(record->step, "done") == 0)
         call_next_node(host, upgrade.run);
     if (code != ATL_OK)

@@ -36,12 +36,8 @@ enum atl_code compute_host_note_guests(struct compute_host *host, Atoll__Node__V
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
-    enum atl_code code = compute_host_read_resources(host, "vm", &guests, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_resources(host, "node", &nodes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "vm", &guests, err));
+    ATL_TRY(compute_host_read_resources(host, "node", &nodes, err));
     bool is_in_maintenance = false;
     for (size_t i = 0; i < nodes->n_entry; i++)
         is_in_maintenance = is_in_maintenance ||
@@ -124,9 +120,7 @@ static enum atl_code place_guests(struct compute_host *host, struct compute_drai
                                   struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-    enum atl_code code = compute_host_read_resources(host, "node", &rows, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "node", &rows, err));
     struct compute_drain_node *nodes =
         atl_arena_array(host->arena, struct compute_drain_node, rows->n_entry + 1);
     size_t node_count = 0;
@@ -147,9 +141,7 @@ static enum atl_code place_guests(struct compute_host *host, struct compute_drai
 enum atl_code compute_host_require_empty(struct compute_host *host, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
-    enum atl_code code = compute_host_read_resources(host, "vm", &guests, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++)
         if (runs_here(host, guests->entry[i]))
             return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " still runs on node %s",
@@ -161,13 +153,8 @@ enum atl_code compute_host_empty_node(struct compute_host *host, Atoll__Node__V1
                                       struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-    enum atl_code code =
-        compute_host_note_guests(host, record, err); /* some may have started since the check */
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_resources(host, "vm", &rows, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_note_guests(host, record, err)); /* some may have started since the check */
+    ATL_TRY(compute_host_read_resources(host, "vm", &rows, err));
     struct compute_drain_guest *guests =
         atl_arena_array(host->arena, struct compute_drain_guest, rows->n_entry + 1);
     size_t count = 0;
@@ -175,19 +162,13 @@ enum atl_code compute_host_empty_node(struct compute_host *host, Atoll__Node__V1
         if (runs_here(host, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
             guests[count++] = (struct compute_drain_guest){.vmid = rows->entry[i]->vmid,
                                                            .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
-    code = place_guests(host, guests, count, err);
-    if (code != ATL_OK)
-        return code;
-    code = set_maintenance(host, record, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(place_guests(host, guests, count, err));
+    ATL_TRY(set_maintenance(host, record, true, err));
     for (size_t i = 0; i < count; i++) {
         size_t row = 0;
         while (rows->entry[row]->vmid != guests[i].vmid)
             row++;
-        code = migrate(host, rows->entry[row], guests[i].target, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(migrate(host, rows->entry[row], guests[i].target, err));
     }
     return compute_host_wait_until(host, compute_host_require_empty, ATL_HOUR, err);
 }
@@ -195,20 +176,14 @@ enum atl_code compute_host_empty_node(struct compute_host *host, Atoll__Node__V1
 enum atl_code compute_host_return_guests(struct compute_host *host, Atoll__Node__V1__UpgradeNode *record,
                                          struct atl_error *err)
 {
-    enum atl_code code = set_maintenance(host, record, false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(set_maintenance(host, record, false, err));
     for (size_t i = 0; i < record->n_guests; i++) {
         const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-        code = compute_host_read_resources(host, "vm", &rows, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_read_resources(host, "vm", &rows, err));
         for (size_t k = 0; k < rows->n_entry; k++) {
             if (rows->entry[k]->vmid != record->guests[i] || strcmp(rows->entry[k]->node, host->node) == 0)
                 continue;
-            code = migrate(host, rows->entry[k], host->node, err);
-            if (code != ATL_OK)
-                return code;
+            ATL_TRY(migrate(host, rows->entry[k], host->node, err));
         }
     }
     return ATL_OK;
@@ -218,15 +193,11 @@ static enum atl_code require_settled(struct compute_host *host, struct atl_error
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
-    enum atl_code code = compute_host_read_resources(host, "node", &nodes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "node", &nodes, err));
     for (size_t i = 0; i < nodes->n_entry; i++)
         if (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, host->node) == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "node %s is still in maintenance", host->node);
-    code = compute_host_read_resources(host, "vm", &guests, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_resources(host, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const char *state = guests->entry[i]->hastate;
         if (state != NULL && (strcmp(state, "migrate") == 0 || strcmp(state, "relocate") == 0))
@@ -238,15 +209,15 @@ static enum atl_code require_settled(struct compute_host *host, struct atl_error
 static enum atl_code require_no_failed_guest(struct compute_host *host, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
-    const enum atl_code code = compute_host_read_resources(host, "vm", &guests, err);
-    for (size_t i = 0; code == ATL_OK && i < guests->n_entry; i++) {
+    ATL_TRY(compute_host_read_resources(host, "vm", &guests, err));
+    for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
         if (guest->hastate != NULL && strcmp(guest->hastate, "error") == 0 &&
             strcmp(guest->node, host->node) == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " is in the HA state 'error'",
                             guest->vmid);
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code compute_host_wait_for_ha(struct compute_host *host, const Atoll__Node__V1__UpgradeNode *record,
@@ -255,10 +226,8 @@ enum atl_code compute_host_wait_for_ha(struct compute_host *host, const Atoll__N
     if (!record->maintenance)
         return ATL_OK;
     /* The manager begins the moves a round after the end of the maintenance. */
-    enum atl_code code = compute_host_wait_until(host, require_settled, ATL_HOUR, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_wait_until(host, require_settled, ATL_HOUR, err));
     atl_task_pause(host->task, 10 * ATL_SECOND);
-    code = compute_host_wait_until(host, require_settled, ATL_HOUR, err);
-    return code == ATL_OK ? require_no_failed_guest(host, err) : code;
+    ATL_TRY(compute_host_wait_until(host, require_settled, ATL_HOUR, err));
+    return require_no_failed_guest(host, err);
 }

@@ -31,15 +31,9 @@ static enum atl_code require_nodes_and_storages(struct compute_host *host, struc
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
-    enum atl_code code = compute_host_read_status(host, &status, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_require_all_nodes(status, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_storages(host, NULL, &storages, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_status(host, &status, err));
+    ATL_TRY(compute_host_require_all_nodes(status, err));
+    ATL_TRY(compute_host_read_storages(host, NULL, &storages, err));
     for (size_t i = 0; i < storages->n_entry; i++) {
         const Atoll__Storage__V1__OnNodeRow *row = storages->entry[i];
         if (!row->active &&
@@ -54,15 +48,11 @@ static enum atl_code require_clean_ceph(struct compute_host *host, struct atl_er
 {
     struct atl_file file;
     const void *output = NULL;
-    enum atl_code code = compute_host_tree_read(host, "ceph.conf", &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, "ceph.conf", &file, err));
     if (file.size == 0)
         return ATL_OK;
-    code = compute_host_call(host, &atl_rpc_ceph_v1_Cluster_GetOverview,
-                             &pb_ceph_cluster_request_new(host->arena)->base, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_call(host, &atl_rpc_ceph_v1_Cluster_GetOverview,
+                              &pb_ceph_cluster_request_new(host->arena)->base, &output, err));
     const Atoll__Ceph__V1__Overview *ceph = output;
     if (ceph->manager == NULL || ceph->quorum < ceph->monitors || ceph->osds_up < ceph->osds_in)
         return atl_fail(err, ATL_E_STATE, NULL, "Ceph lacks its manager, a monitor or an OSD");
@@ -75,9 +65,7 @@ static enum atl_code require_clean_ceph(struct compute_host *host, struct atl_er
 
 enum atl_code compute_host_wait_for_cluster(struct compute_host *host, struct atl_error *err)
 {
-    enum atl_code code = compute_host_wait_until(host, require_nodes_and_storages, 10 * ATL_MINUTE, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_wait_until(host, require_nodes_and_storages, 10 * ATL_MINUTE, err));
     return compute_host_wait_until(host, require_clean_ceph, 2 * ATL_HOUR, err);
 }
 

@@ -32,24 +32,17 @@ static enum atl_code store(struct compute_host *host, const char *name,
                            const struct compute_host_findings *findings, struct atl_error *err)
 {
     struct atl_file file;
-    enum atl_code code = compute_host_tree_read(
-        host, atl_arena_format(host->arena, ATL_WARNINGS_FOLDER "%s", name), &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, atl_arena_format(host->arena, ATL_WARNINGS_FOLDER "%s", name), &file,
+                                   err));
     const Atoll__Cluster__V1__WarningList *stored =
         (const void *)atl_unpack(&atl_msg_cluster_v1_WarningList, file.bytes, file.size, host->arena);
     Atoll__Cluster__V1__WarningList *list = compute_host_merge_warnings(
         stored != NULL ? stored : pb_cluster_warning_list_new(host->arena), findings);
-    code = compute_host_tree_write_message(host, &file, &list->base, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_write_message(host, &file, &list->base, err));
     size_t kept = 0;
     for (size_t i = 0; i < list->n_entry; i++) {
-        if (list->entry[i]->unannounced) {
-            code = announce(host, list->entry[i], err);
-            if (code != ATL_OK)
-                return code;
-        }
+        if (list->entry[i]->unannounced)
+            ATL_TRY(announce(host, list->entry[i], err));
         list->entry[i]->unannounced = false;
         if (!list->entry[i]->ended)
             list->entry[kept++] = list->entry[i];
@@ -62,16 +55,12 @@ static enum atl_code update_warnings(struct compute_host *host, const void *inpu
 {
     (void)input;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = compute_host_lock(host, "warnings", ATL_MINUTE, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "warnings", ATL_MINUTE, &lock, err));
     const struct compute_host_checks checks = compute_host_run_checks(
         host, host->rpc->path != NULL || compute_host_take_turn(host, "checked", THOROUGH_PERIOD_S));
     for (size_t i = 0; i < checks.unchecked.count; i++)
         compute_host_warn(host, atl_arena_format(host->arena, "not checked: %s", checks.unchecked.items[i]));
-    code = store(host, host->node, &checks.own, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(store(host, host->node, &checks.own, err));
     return checks.leads ? store(host, ATL_WARNINGS_OF_CLUSTER, &checks.cluster, err) : ATL_OK;
 }
 

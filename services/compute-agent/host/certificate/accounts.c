@@ -11,15 +11,12 @@ enum atl_code compute_host_read_account(struct compute_host *host, const char *n
                                         Atoll__Certificate__V1__Account **ret_account, struct atl_error *err)
 {
     ProtobufCMessage *message = NULL;
-    enum atl_code code =
-        compute_host_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", name), ret_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", name), ret_file, err));
     if (ret_file->size == 0)
         return atl_fail(err, ATL_E_ABSENT, "name",
                         "there is no ACME account '%s'; 'atoll certificate register' creates one", name);
-    code = atl_json_decode(&atl_msg_certificate_v1_Account, ret_file->bytes, ret_file->size, host->arena,
-                           &message, NULL);
+    enum atl_code code = atl_json_decode(&atl_msg_certificate_v1_Account, ret_file->bytes, ret_file->size,
+                                         host->arena, &message, NULL);
     Atoll__Certificate__V1__Account *account = (void *)message;
     if (code != ATL_OK || account->jwk == NULL || account->location == NULL ||
         compute_host_thumbprint(account->jwk, host->arena) == NULL)
@@ -49,9 +46,7 @@ static enum atl_code list_accounts(struct compute_host *host, const void *input,
     (void)input;
     struct atl_file *files = NULL;
     size_t count = 0;
-    enum atl_code code = compute_host_tree_list(host, FOLDER, &files, &count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_list(host, FOLDER, &files, &count, err));
     Atoll__Certificate__V1__AccountList *list = pb_certificate_account_list_new(host->arena);
     for (size_t i = 0; i < count; i++) {
         Atoll__Certificate__V1__AccountRow *row = pb_certificate_account_row_new(host->arena);
@@ -68,9 +63,7 @@ static enum atl_code get_account(struct compute_host *host, const void *input, s
     const Atoll__Certificate__V1__AccountRequest *in = input;
     struct atl_file file;
     Atoll__Certificate__V1__Account *account = NULL;
-    enum atl_code code = compute_host_read_account(host, in->name, &file, &account, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_account(host, in->name, &file, &account, err));
     account->jwk = NULL;
     host->output = &account->base;
     return ATL_OK;
@@ -82,9 +75,7 @@ static enum atl_code open_directory(struct compute_host *host, const char *url,
 {
     Atoll__Certificate__V1__Account *account = pb_certificate_account_new(host->arena);
     account->directory = atl_arena_strdup(host->arena, url != NULL ? url : COMPUTE_HOST_LETS_ENCRYPT);
-    enum atl_code code = compute_host_acme_open(host, account, ret_acme, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_open(host, account, ret_acme, err));
     ATL_JSON_AT_EXIT json_object *directory =
         atl_json_parse(ret_acme->directory, strlen(ret_acme->directory));
     json_object *object = atl_json_get(directory, "meta");
@@ -107,9 +98,7 @@ static enum atl_code get_meta(struct compute_host *host, const void *input, stru
     const Atoll__Certificate__V1__DirectoryRequest *in = input;
     struct compute_host_acme acme;
     Atoll__Certificate__V1__Meta *meta = NULL;
-    enum atl_code code = open_directory(host, in->directory, &acme, &meta, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_directory(host, in->directory, &acme, &meta, err));
     if (host->rpc == &atl_rpc_certificate_v1_Acme_GetMeta)
         host->output = &meta->base;
     else if (meta->terms_of_service != NULL)
@@ -151,10 +140,8 @@ static enum atl_code read_free_place(struct compute_host *host,
                                      struct atl_file *ret_file, struct atl_error *err)
 {
     host->answer.task_id = atl_arena_strdup(host->arena, in->name != NULL ? in->name : "default");
-    enum atl_code code = compute_host_tree_read(
-        host, atl_arena_format(host->arena, FOLDER "%s", host->answer.task_id), ret_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", host->answer.task_id),
+                                   ret_file, err));
     if (ret_file->size > 0)
         return atl_fail(err, ATL_E_EXISTS, "name", "the ACME account '%s' already exists",
                         host->answer.task_id);
@@ -188,12 +175,8 @@ static enum atl_code register_account(struct compute_host *host, const void *inp
     struct compute_host_acme acme;
     struct compute_host_response response;
     Atoll__Certificate__V1__Meta *meta = NULL;
-    enum atl_code code = read_free_place(host, in, &file, err);
-    if (code != ATL_OK)
-        return code;
-    code = open_directory(host, in->directory, &acme, &meta, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_free_place(host, in, &file, err));
+    ATL_TRY(open_directory(host, in->directory, &acme, &meta, err));
     if (meta->terms_of_service != NULL && in->tos_url == NULL)
         return atl_fail(err, ATL_E_INVALID, "tos_url",
                         "read the terms at %s, and pass that address as tos_url to agree",
@@ -211,9 +194,7 @@ static enum atl_code register_account(struct compute_host *host, const void *inp
         atl_arena_format(host->arena, "{%s,\"termsOfServiceAgreed\":%s%s%s}",
                          format_contact(host, in->contact), in->tos_url != NULL ? "true" : "false",
                          binding[0] != '\0' ? ",\"externalAccountBinding\":" : "", binding);
-    code = compute_host_acme_post(&acme, url, payload, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_post(&acme, url, payload, &response, err));
     acme.account->location = compute_host_find_header(host, &response, "Location");
     return save_account(host, &file, acme.account, response.body, err);
 }
@@ -232,9 +213,7 @@ static enum atl_code post_to_account(struct compute_host *host, Atoll__Certifica
                                      struct atl_error *err)
 {
     struct compute_host_acme acme;
-    enum atl_code code = compute_host_acme_open(host, account, &acme, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_open(host, account, &acme, err));
     return compute_host_acme_post(&acme, account->location, payload, ret_response, err);
 }
 
@@ -244,15 +223,11 @@ static enum atl_code update_account(struct compute_host *host, const void *input
     struct atl_file file;
     struct compute_host_response response;
     Atoll__Certificate__V1__Account *account = NULL;
-    enum atl_code code = compute_host_read_account(host, in->name, &file, &account, err);
-    if (code != ATL_OK)
-        return code;
-    code = post_to_account(
+    ATL_TRY(compute_host_read_account(host, in->name, &file, &account, err));
+    ATL_TRY(post_to_account(
         host, account,
         in->contact != NULL ? atl_arena_format(host->arena, "{%s}", format_contact(host, in->contact)) : "",
-        &response, err);
-    if (code != ATL_OK)
-        return code;
+        &response, err));
     return save_account(host, &file, account, response.body, err);
 }
 

@@ -15,12 +15,8 @@ static enum atl_code open_authority(struct compute_host *host, struct compute_ho
     struct atl_file certificate;
     struct atl_file key;
     atl_txn_init(&txn);
-    enum atl_code code = compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &certificate, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_tree_read(host, "priv/pve-root-ca.key", &key, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &certificate, err));
+    ATL_TRY(compute_host_tree_read(host, "priv/pve-root-ca.key", &key, err));
     *ret_authority = (struct compute_host_pair){atl_arena_strdup(host->arena, certificate.bytes),
                                                 atl_arena_strdup(host->arena, key.bytes)};
     if (certificate.size > 0)
@@ -59,12 +55,8 @@ enum atl_code compute_host_issue_own(struct compute_host *host, struct atl_list 
     atl_list_add(&names, host->node, host->arena);
     atl_list_add(&names, "localhost", host->arena);
     add_addresses(host, &names);
-    enum atl_code code = open_authority(host, &authority, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_issue_certificate(&authority, host->node, &names, host->arena, ret_pair, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_authority(host, &authority, err));
+    ATL_TRY(compute_host_issue_certificate(&authority, host->node, &names, host->arena, ret_pair, err));
     return compute_host_install_own(host, ret_pair, err);
 }
 
@@ -73,9 +65,7 @@ enum atl_code compute_host_renew_own(struct compute_host *host, struct atl_error
     struct atl_file authority;
     struct compute_host_pair pair;
     struct atl_list names = {0};
-    enum atl_code code = compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &authority, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &authority, err));
     const Atoll__Certificate__V1__Certificate *own = compute_host_read_spare(host, authority.bytes);
     if (own == NULL)
         own = compute_host_read_active(host, authority.bytes);

@@ -8,9 +8,7 @@ static enum atl_code list_certificates(struct compute_host *host, const void *in
 {
     (void)input;
     struct atl_file file;
-    enum atl_code code = compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &file, err));
     Atoll__Certificate__V1__Certificate *authority =
         compute_host_describe_certificate(file.bytes, host->arena);
     if (authority != NULL) {
@@ -39,29 +37,21 @@ static enum atl_code upload(struct compute_host *host, const void *input, struct
     const Atoll__Certificate__V1__UploadRequest *in = input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct compute_host_pair pair;
-    enum atl_code code = compute_host_lock_certificates(host, &lock, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_pair(host, &pair, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock_certificates(host, &lock, err));
+    ATL_TRY(compute_host_read_pair(host, &pair, err));
     pair.chain = clean_text(host, in->certificates);
     if (in->key != NULL)
         pair.key = clean_text(host, in->key);
     else if (strstr(pair.chain, "PRIVATE KEY-----") != NULL)
         pair.key = pair.chain;
-    code = compute_host_check_pair(&pair, host->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_check_pair(&pair, host->arena, err));
     Atoll__Certificate__V1__Certificate *row = compute_host_describe_certificate(pair.chain, host->arena);
     if (row == NULL || row->notafter <= atl_clock_wall_seconds())
         return atl_fail(err, ATL_E_INVALID, "certificates", "the certificate has expired");
     if (!in->force && compute_host_read_spare(host, "") != NULL)
         return atl_fail(err, ATL_E_EXISTS, "force",
                         "the node already has an uploaded or ordered certificate; set force to replace it");
-    code = compute_host_install_custom(host, &pair, "uploaded", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_install_custom(host, &pair, "uploaded", err));
     row = compute_host_read_active(host, "");
     host->output = row != NULL ? &row->base : NULL;
     return ATL_OK;
@@ -71,9 +61,7 @@ static enum atl_code delete_custom(struct compute_host *host, const void *input,
 {
     (void)input;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = compute_host_lock_certificates(host, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock_certificates(host, &lock, err));
     return compute_host_restore_own(host, err);
 }
 
@@ -82,12 +70,8 @@ static enum atl_code issue(struct compute_host *host, const void *input, struct 
     const Atoll__Certificate__V1__IssueRequest *in = input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct compute_host_pair pair;
-    enum atl_code code = compute_host_lock_certificates(host, &lock, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_issue_own(host, atl_list_from_text(in->names, host->arena), &pair, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock_certificates(host, &lock, err));
+    ATL_TRY(compute_host_issue_own(host, atl_list_from_text(in->names, host->arena), &pair, err));
     Atoll__Certificate__V1__Certificate *row = compute_host_describe_certificate(pair.chain, host->arena);
     row->filename = atl_arena_strdup(host->arena, "pve-ssl.pem");
     row->origin = atl_arena_strdup(host->arena, "own-ca");
@@ -103,9 +87,7 @@ static enum atl_code get_authority(struct compute_host *host, const void *input,
 {
     (void)input;
     struct atl_file file;
-    enum atl_code code = compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, COMPUTE_HOST_AUTHORITY, &file, err));
     if (file.size == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL,
                         "the cluster has no authority yet; 'atoll certificate issue' creates it");

@@ -22,9 +22,7 @@ enum atl_code compute_host_change_record(struct compute_host *host,
     struct atl_list variables;
     struct atl_list secrets = {0};
     char *update = NULL;
-    enum atl_code code = compute_host_parse_variables(plugin->data, host->arena, &variables, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_parse_variables(plugin->data, host->arena, &variables, err));
     const char **env = atl_arena_array(host->arena, const char *, variables.count + 1);
     for (size_t i = 0; i < variables.count; i++) {
         env[i] = variables.items[i];
@@ -54,15 +52,13 @@ enum atl_code compute_host_change_record(struct compute_host *host,
     struct atl_process_options options = {
         .argv = script, .env = env, .capture = OUTPUT_MAX_BYTES, .timeout = TIMEOUT};
     if (strcmp(plugin->api, "nsupdate") == 0) {
-        code = compute_host_write_update(&variables, adds, record, value, host->arena, &update, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_write_update(&variables, adds, record, value, host->arena, &update, err));
         options.argv = nsupdate;
         options.input = update;
         options.input_size = strlen(update);
     }
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
-    code = atl_process_run(&options, NULL, &errors, &why);
+    enum atl_code code = atl_process_run(&options, NULL, &errors, &why);
     if (code == ATL_OK)
         return ATL_OK;
     if (errors.length > 0 && strstr(errors.data, "failed to execute nsupdate") != NULL)

@@ -98,9 +98,7 @@ static enum atl_code write_served(struct compute_host *host, const char *name, c
 {
     struct stat folder;
     const char *path = atl_arena_format(host->arena, "%s/gateway/%s", host->state_dir, name);
-    enum atl_code code = compute_host_write_file(path, text, mode, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_write_file(path, text, mode, err));
     if (stat(atl_arena_format(host->arena, "%s/gateway", host->state_dir), &folder) != 0 ||
         lchown(path, folder.st_uid, folder.st_gid) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot give '%s' to the gateway: %s", path, strerror(errno));
@@ -125,15 +123,9 @@ static enum atl_code read_joined(struct compute_host *host, const char *name,
 static enum atl_code serve_pair(struct compute_host *host, const struct compute_host_pair *pair,
                                 struct atl_error *err)
 {
-    enum atl_code code = write_joined(host, PENDING, pair, err);
-    if (code != ATL_OK)
-        return code;
-    code = write_served(host, "key.pem", pair->key, 0600, err);
-    if (code != ATL_OK)
-        return code;
-    code = write_served(host, "cert.pem", pair->chain, 0644, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(write_joined(host, PENDING, pair, err));
+    ATL_TRY(write_served(host, "key.pem", pair->key, 0600, err));
+    ATL_TRY(write_served(host, "cert.pem", pair->chain, 0644, err));
     (void)unlink(compute_host_state_path(host, PENDING));
     return ATL_OK;
 }
@@ -148,27 +140,18 @@ enum atl_code compute_host_install_custom(struct compute_host *host, const struc
                                           const char *origin, struct atl_error *err)
 {
     struct compute_host_pair old;
-    enum atl_code code = compute_host_finish_installation(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_pair(host, &old, err);
-    if (code != ATL_OK)
-        return code;
-    if (!serves_custom(host)) {
-        code = write_joined(host, SPARE, &old, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    ATL_TRY(compute_host_finish_installation(host, err));
+    ATL_TRY(compute_host_read_pair(host, &old, err));
+    if (!serves_custom(host))
+        ATL_TRY(write_joined(host, SPARE, &old, err));
     /* The old line stays, so that the origin is known whichever certificate an interruption leaves. */
     const char *path = compute_host_state_path(host, ORIGINS);
     const char *fingerprint = compute_host_describe_certificate(pair->chain, host->arena)->fingerprint;
-    code =
+    ATL_TRY(
         compute_host_write_file(path,
                                 atl_arena_format(host->arena, "%s %s\n%.*s", fingerprint, origin,
                                                  4 * ORIGIN_LINE_MAX, compute_host_read_optional(host, path)),
-                                0600, err);
-    if (code != ATL_OK)
-        return code;
+                                0600, err));
     return serve_pair(host, pair, err);
 }
 
@@ -176,12 +159,8 @@ enum atl_code compute_host_install_own(struct compute_host *host, const struct c
                                        struct atl_error *err)
 {
     struct compute_host_pair old;
-    enum atl_code code = compute_host_finish_installation(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_pair(host, &old, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_finish_installation(host, err));
+    ATL_TRY(compute_host_read_pair(host, &old, err));
     return serves_custom(host) ? write_joined(host, SPARE, pair, err) : serve_pair(host, pair, err);
 }
 
@@ -193,9 +172,7 @@ enum atl_code compute_host_restore_own(struct compute_host *host, struct atl_err
     if (read_joined(host, SPARE, &pair, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the node's own certificate is damaged; run 'atoll certificate issue' first");
-    enum atl_code code = serve_pair(host, &pair, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(serve_pair(host, &pair, err));
     (void)unlink(compute_host_state_path(host, ORIGINS));
     return ATL_OK;
 }

@@ -25,9 +25,7 @@ static enum atl_code read_own_account(struct compute_host *host, Atoll__Node__V1
                                       Atoll__Certificate__V1__Account **ret_account, struct atl_error *err)
 {
     struct atl_file file;
-    enum atl_code code = compute_host_read_config(host, host->node, ret_config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_config(host, host->node, ret_config, err));
     const Atoll__Node__V1__AcmeSetting *setting = (*ret_config)->acme;
     return compute_host_read_account(
         host, setting != NULL && setting->account != NULL ? setting->account : "default", &file, ret_account,
@@ -38,19 +36,11 @@ static enum atl_code plan_order(struct compute_host *host, struct order *order, 
 {
     Atoll__Node__V1__NodeConfig *config = NULL;
     struct compute_host_pair served;
-    enum atl_code code = compute_host_read_pair(host, &served, err);
-    if (code != ATL_OK)
-        return code;
-    code = read_own_account(host, &config, &order->account, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_list_domains(config, host->arena, order->domains, &order->count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_pair(host, &served, err));
+    ATL_TRY(read_own_account(host, &config, &order->account, err));
+    ATL_TRY(compute_host_list_domains(config, host->arena, order->domains, &order->count, err));
     for (size_t i = 0; i < order->count; i++) {
-        code = compute_host_read_plugin(host, order->domains[i].plugin, &order->plugins[i], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_read_plugin(host, order->domains[i].plugin, &order->plugins[i], err));
         if (order->domains[i].name[0] == '*' && strcmp(order->plugins[i]->type, "dns") != 0)
             return atl_fail(err, ATL_E_STATE, NULL, "the wildcard %s needs a DNS plugin",
                             order->domains[i].name);
@@ -63,9 +53,7 @@ static enum atl_code ask_for_check(struct order *order, const char *authorizatio
 {
     struct compute_host_response response;
     char *body = NULL;
-    enum atl_code code = compute_host_acme_post(&order->acme, challenge, "{}", &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_post(&order->acme, challenge, "{}", &response, err));
     return compute_host_acme_wait(&order->acme, authorization, "valid", &body, err);
 }
 
@@ -79,14 +67,12 @@ static enum atl_code prove_by_dns(struct order *order, size_t index, const char 
     const char *value = compute_host_encode_base64url(SHA256((const uint8_t *)proof, strlen(proof), digest),
                                                       sizeof digest, host->arena);
     int64_t delay_s = plugin->has_validation_delay ? plugin->validation_delay : DEFAULT_DELAY_S;
-    enum atl_code code = compute_host_change_record(host, plugin, true, record, value, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_change_record(host, plugin, true, record, value, err));
     atl_task_log(host->task, "added the record %s; waiting %" PRId64 " s for the name servers", record,
                  delay_s);
-    code = atl_wait_sleep(delay_s * ATL_SECOND, atl_task_cancel(host->task))
-               ? ask_for_check(order, url, challenge, err)
-               : atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    enum atl_code code = atl_wait_sleep(delay_s * ATL_SECOND, atl_task_cancel(host->task))
+                             ? ask_for_check(order, url, challenge, err)
+                             : atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     struct atl_error why = {0};
     if (compute_host_change_record(host, plugin, false, record, value, &why) != ATL_OK)
         compute_host_warn(host, why.text);
@@ -97,9 +83,7 @@ static enum atl_code authorize(struct order *order, const char *url, struct atl_
 {
     struct compute_host *host = order->acme.host;
     struct compute_host_response response;
-    enum atl_code code = compute_host_acme_post(&order->acme, url, "", &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_post(&order->acme, url, "", &response, err));
     const struct compute_host_authorization found =
         compute_host_parse_authorization(response.body, host->arena);
     size_t index = 0;
@@ -124,9 +108,7 @@ static enum atl_code authorize(struct order *order, const char *url, struct atl_
     struct compute_host_responder responder = {
         .path = atl_arena_format(host->arena, "/.well-known/acme-challenge/%s", challenge->token),
         .text = proof};
-    code = compute_host_start_responder(&responder, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_start_responder(&responder, err));
     return ask_for_check(order, url, challenge->url, err);
 }
 
@@ -138,20 +120,16 @@ static enum atl_code place_order(struct order *order, const char **ret_url, stru
     for (size_t i = 0; i < order->count; i++)
         atl_buf_printf(&names, "%s{\"type\":\"dns\",\"value\":%s}", i > 0 ? "," : "",
                        compute_host_json_quote(host, order->domains[i].name));
-    enum atl_code code = compute_host_acme_post(
+    ATL_TRY(compute_host_acme_post(
         &order->acme, compute_host_json_text(host, order->acme.directory, "newOrder"),
-        atl_arena_format(host->arena, "{\"identifiers\":[%s]}", names.data), &response, err);
-    if (code != ATL_OK)
-        return code;
+        atl_arena_format(host->arena, "{\"identifiers\":[%s]}", names.data), &response, err));
     *ret_url = compute_host_find_header(host, &response, "Location");
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(response.body, strlen(response.body));
     json_object *item = NULL;
     for (size_t i = 0; i < order->count && (item = atl_json_item(answer, "authorizations", i)) != NULL; i++) {
         atl_task_progress(host->task, (double)i / (double)(order->count + 1), "name %zu of %zu", i + 1,
                           order->count);
-        code = authorize(order, json_object_get_string(item), err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(authorize(order, json_object_get_string(item), err));
     }
     return ATL_OK;
 }
@@ -166,24 +144,16 @@ static enum atl_code fetch_certificate(struct order *order, const char *url,
     char *body = NULL;
     for (size_t i = 0; i < order->count; i++)
         atl_list_add(&names, order->domains[i].name, host->arena);
-    enum atl_code code = compute_host_acme_wait(&order->acme, url, "ready", &body, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_wait(&order->acme, url, "ready", &body, err));
     atl_task_progress(host->task, (double)order->count / (double)(order->count + 1),
                       "waiting for the certificate");
     const char *payload = atl_arena_format(host->arena, "{\"csr\":\"%s\"}",
                                            compute_host_create_request(&names, host->arena, &ret_pair->key));
-    code = compute_host_acme_post(&order->acme, compute_host_json_text(host, body, "finalize"), payload,
-                                  &response, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_acme_wait(&order->acme, url, "valid", &body, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_acme_post(&order->acme, compute_host_json_text(host, body, "certificate"), "",
-                                  &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_acme_post(&order->acme, compute_host_json_text(host, body, "finalize"), payload,
+                                   &response, err));
+    ATL_TRY(compute_host_acme_wait(&order->acme, url, "valid", &body, err));
+    ATL_TRY(compute_host_acme_post(&order->acme, compute_host_json_text(host, body, "certificate"), "",
+                                   &response, err));
     ret_pair->chain = response.body;
     if (compute_host_check_pair(ret_pair, host->arena, &why) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "the ACME server sent an unusable certificate: %s", why.text);
@@ -197,24 +167,12 @@ static enum atl_code order_certificate(struct compute_host *host, const void *in
     struct order order = {0};
     struct compute_host_pair pair;
     const char *url = NULL;
-    enum atl_code code = compute_host_lock_certificates(host, &lock, err);
-    if (code != ATL_OK)
-        return code;
-    code = plan_order(host, &order, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_acme_open(host, order.account, &order.acme, err);
-    if (code != ATL_OK)
-        return code;
-    code = place_order(&order, &url, err);
-    if (code != ATL_OK)
-        return code;
-    code = fetch_certificate(&order, url, &pair, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_install_custom(host, &pair, "acme", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock_certificates(host, &lock, err));
+    ATL_TRY(plan_order(host, &order, err));
+    ATL_TRY(compute_host_acme_open(host, order.account, &order.acme, err));
+    ATL_TRY(place_order(&order, &url, err));
+    ATL_TRY(fetch_certificate(&order, url, &pair, err));
+    ATL_TRY(compute_host_install_custom(host, &pair, "acme", err));
     atl_task_log(host->task, "installed the certificate; the gateway loads it within a second");
     return ATL_OK;
 }
@@ -244,9 +202,7 @@ static enum atl_code check_renewal(struct compute_host *host, const void *input,
     const Atoll__Certificate__V1__OrderRequest *in = input;
     const Atoll__Certificate__V1__Certificate *active = NULL;
     struct order order = {0};
-    enum atl_code code = read_ordered(host, &active, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_ordered(host, &active, err));
     if (!in->force &&
         !compute_host_is_renewal_due(active->notbefore, active->notafter, atl_clock_wall_seconds()))
         return atl_fail(err, ATL_E_STATE, "force",
@@ -270,22 +226,15 @@ static enum atl_code revoke_certificate(struct compute_host *host, const void *i
     Atoll__Certificate__V1__Account *account = NULL;
     struct compute_host_acme acme;
     struct compute_host_response response = {.body = atl_arena_strdup(host->arena, "")};
-    enum atl_code code = compute_host_lock_certificates(host, &lock, err);
-    if (code != ATL_OK)
-        return code;
-    code = read_ordered(host, &active, err);
-    if (code != ATL_OK)
-        return code;
-    code = read_own_account(host, &config, &account, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_acme_open(host, account, &acme, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_acme_post(&acme, compute_host_json_text(host, acme.directory, "revokeCert"),
-                                  atl_arena_format(host->arena, "{\"certificate\":\"%s\"}",
-                                                   compute_host_encode_certificate(active->pem, host->arena)),
-                                  &response, err);
+    ATL_TRY(compute_host_lock_certificates(host, &lock, err));
+    ATL_TRY(read_ordered(host, &active, err));
+    ATL_TRY(read_own_account(host, &config, &account, err));
+    ATL_TRY(compute_host_acme_open(host, account, &acme, err));
+    enum atl_code code =
+        compute_host_acme_post(&acme, compute_host_json_text(host, acme.directory, "revokeCert"),
+                               atl_arena_format(host->arena, "{\"certificate\":\"%s\"}",
+                                                compute_host_encode_certificate(active->pem, host->arena)),
+                               &response, err);
     return code == ATL_OK || strstr(response.body, "acme:error:alreadyRevoked") != NULL
                ? compute_host_restore_own(host, err)
                : code;
@@ -299,9 +248,7 @@ static enum atl_code check_certificates(struct compute_host *host, const void *i
     host->skips_task = true;
     if (compute_host_lock_certificates(host, &lock, NULL) != ATL_OK)
         return ATL_OK; /* an order is running */
-    enum atl_code code = compute_host_finish_installation(host, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_finish_installation(host, err));
     host->skips_task =
         read_ordered(host, &active, NULL) != ATL_OK ||
         !compute_host_is_renewal_due(active->notbefore, active->notafter, atl_clock_wall_seconds()) ||

@@ -27,12 +27,8 @@ struct plugins {
 static enum atl_code read_plugins(struct compute_host *host, struct plugins *plugins, struct atl_error *err)
 {
     plugins->sections = (struct compute_host_sections){.table = table, .id_field = "plugin"};
-    enum atl_code code = compute_host_tree_read(host, "priv/acme/plugins.cfg", &plugins->file, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_parse_sections(&plugins->sections, plugins->file.bytes, host->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, "priv/acme/plugins.cfg", &plugins->file, err));
+    ATL_TRY(compute_host_parse_sections(&plugins->sections, plugins->file.bytes, host->arena, err));
     if (compute_host_find_section(&plugins->sections, BUILT_IN) != NULL)
         return ATL_OK;
     Atoll__Certificate__V1__Plugin *plugin = pb_certificate_plugin_new(host->arena);
@@ -44,9 +40,7 @@ static enum atl_code read_plugins(struct compute_host *host, struct plugins *plu
 static enum atl_code find_plugin(struct compute_host *host, const char *id, struct plugins *plugins,
                                  Atoll__Certificate__V1__Plugin **ret_plugin, struct atl_error *err)
 {
-    enum atl_code code = read_plugins(host, plugins, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_plugins(host, plugins, err));
     Atoll__Certificate__V1__Plugin *plugin = compute_host_find_section(&plugins->sections, id);
     if (plugin == NULL)
         return atl_fail(err, ATL_E_ABSENT, "id", "there is no ACME plugin '%s'", id);
@@ -68,9 +62,7 @@ static enum atl_code check_plugin(struct compute_host *host, const Atoll__Certif
                    : atl_fail(err, ATL_E_INVALID, "api", "only a plugin of the type dns has api and data");
     if (settings->api == NULL)
         return atl_fail(err, ATL_E_INVALID, "api", "a plugin of the type dns needs an api");
-    enum atl_code code = compute_host_parse_variables(settings->data, host->arena, &variables, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_parse_variables(settings->data, host->arena, &variables, err));
     if (strcmp(settings->api, "nsupdate") == 0)
         return compute_host_write_update(&variables, true, "", "", host->arena, &update, err);
     const char *script = atl_arena_format(host->arena, COMPUTE_HOST_DNS_SCRIPTS "/dns_%s.sh", settings->api);
@@ -88,9 +80,7 @@ enum atl_code compute_host_read_plugin(struct compute_host *host, const char *id
 {
     struct plugins plugins;
     Atoll__Certificate__V1__Plugin *plugin = NULL;
-    enum atl_code code = find_plugin(host, id, &plugins, &plugin, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_plugin(host, id, &plugins, &plugin, err));
     const struct atl_list nodes = atl_list_from_text(plugin->settings->nodes, host->arena);
     if (plugin->settings->disable || (nodes.count > 0 && !atl_list_has(&nodes, host->node)))
         return atl_fail(err, ATL_E_STATE, NULL, "the ACME plugin '%s' is disabled, or not meant for node %s",
@@ -112,9 +102,7 @@ static enum atl_code list_plugins(struct compute_host *host, const void *input, 
 {
     const Atoll__Certificate__V1__ListPluginsRequest *in = input;
     struct plugins plugins;
-    enum atl_code code = read_plugins(host, &plugins, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_plugins(host, &plugins, err));
     Atoll__Certificate__V1__PluginList *list = pb_certificate_plugin_list_new(host->arena);
     for (size_t i = 0; i < plugins.sections.count; i++) {
         Atoll__Certificate__V1__Plugin *plugin =
@@ -131,9 +119,7 @@ static enum atl_code get_plugin(struct compute_host *host, const void *input, st
     const Atoll__Certificate__V1__PluginRequest *in = input;
     struct plugins plugins;
     Atoll__Certificate__V1__Plugin *plugin = NULL;
-    enum atl_code code = find_plugin(host, in->id, &plugins, &plugin, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_plugin(host, in->id, &plugins, &plugin, err));
     host->output = &show_plugin(host, &plugins, plugin)->base;
     return ATL_OK;
 }
@@ -148,18 +134,14 @@ static enum atl_code add_plugin(struct compute_host *host, const void *input, st
 {
     const Atoll__Certificate__V1__AddPluginRequest *in = input;
     struct plugins plugins;
-    enum atl_code code = read_plugins(host, &plugins, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_plugins(host, &plugins, err));
     if (compute_host_find_section(&plugins.sections, in->id) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "id", "the ACME plugin '%s' already exists", in->id);
     Atoll__Certificate__V1__Plugin *plugin = pb_certificate_plugin_new(host->arena);
     plugin->plugin = in->id;
     plugin->type = in->type;
     plugin->settings = in->settings != NULL ? in->settings : pb_certificate_plugin_settings_new(host->arena);
-    code = check_plugin(host, plugin, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_plugin(host, plugin, err));
     compute_host_add_section(&plugins.sections, in->id, &plugin->base, host->arena);
     return save(host, &plugins, err);
 }
@@ -170,20 +152,12 @@ static enum atl_code set_plugin(struct compute_host *host, const void *input, st
     const struct atl_message *settings = &atl_msg_certificate_v1_PluginSettings;
     struct plugins plugins;
     Atoll__Certificate__V1__Plugin *plugin = NULL;
-    enum atl_code code = find_plugin(host, in->id, &plugins, &plugin, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_digest(plugins.file.bytes, in->digest, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_delete_settings(table, &plugin->base, settings, in->delete_, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_plugin(host, in->id, &plugins, &plugin, err));
+    ATL_TRY(compute_host_check_digest(plugins.file.bytes, in->digest, err));
+    ATL_TRY(compute_host_delete_settings(table, &plugin->base, settings, in->delete_, err));
     if (in->settings != NULL)
         atl_message_merge(settings, &plugin->settings->base, &in->settings->base, host->arena);
-    code = check_plugin(host, plugin, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_plugin(host, plugin, err));
     return save(host, &plugins, err);
 }
 
@@ -191,16 +165,12 @@ static enum atl_code check_unused(struct compute_host *host, const char *id, str
 {
     struct atl_file *files = NULL;
     size_t count = 0;
-    enum atl_code code = compute_host_tree_list(host, "nodes/*/config", &files, &count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_list(host, "nodes/*/config", &files, &count, err));
     for (size_t i = 0; i < count; i++) {
         const char *node = files[i].path + strlen("nodes/");
         Atoll__Node__V1__NodeConfig *config = NULL;
         node = atl_arena_strndup(host->arena, node, strcspn(node, "/"));
-        code = compute_host_read_config(host, node, &config, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_read_config(host, node, &config, err));
         for (size_t k = 0; k < config->n_acmedomain; k++) {
             const Atoll__Node__V1__AcmeDomain *domain = config->acmedomain[k]->value;
             if (domain != NULL && domain->plugin != NULL && strcmp(domain->plugin, id) == 0)
@@ -219,12 +189,8 @@ static enum atl_code remove_plugin(struct compute_host *host, const void *input,
     if (strcmp(in->id, BUILT_IN) == 0)
         return atl_fail(err, ATL_E_INVALID, "id",
                         "the plugin " BUILT_IN " is built in; you can only disable it");
-    enum atl_code code = find_plugin(host, in->id, &plugins, &plugin, err);
-    if (code != ATL_OK)
-        return code;
-    code = check_unused(host, in->id, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_plugin(host, in->id, &plugins, &plugin, err));
+    ATL_TRY(check_unused(host, in->id, err));
     compute_host_remove_section(&plugins.sections, in->id);
     return save(host, &plugins, err);
 }

@@ -46,9 +46,7 @@ enum atl_code compute_host_acme_open(struct compute_host *host, Atoll__Certifica
     struct compute_host_response response;
     struct compute_host_acme acme = {
         .host = host, .account = account, .proxy = compute_host_read_datacenter(host)->http_proxy};
-    enum atl_code code = send_request(&acme, account->directory, NULL, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(send_request(&acme, account->directory, NULL, &response, err));
     if (response.status >= HTTP_ERRORS || compute_host_json_text(host, response.body, "newNonce") == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, "directory",
                         "the address is not an ACME directory (status %ld)", response.status);
@@ -62,12 +60,9 @@ static enum atl_code post_once(struct compute_host_acme *acme, const char *url, 
 {
     struct compute_host *host = acme->host;
     const Atoll__Certificate__V1__Account *account = acme->account;
-    if (acme->nonce == NULL) {
-        enum atl_code code = send_request(acme, compute_host_json_text(host, acme->directory, "newNonce"),
-                                          NULL, ret_response, err);
-        if (code != ATL_OK)
-            return code;
-    }
+    if (acme->nonce == NULL)
+        ATL_TRY(send_request(acme, compute_host_json_text(host, acme->directory, "newNonce"), NULL,
+                             ret_response, err));
     if (acme->nonce == NULL || url == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the ACME server gave no nonce or no address for the next step");
@@ -89,9 +84,7 @@ enum atl_code compute_host_acme_post(struct compute_host_acme *acme, const char 
 {
     int tries = 0;
     do {
-        enum atl_code code = post_once(acme, url, payload, ret_response, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(post_once(acme, url, payload, ret_response, err));
         if (ret_response->status < HTTP_ERRORS)
             return ATL_OK;
     } while (++tries < NONCE_TRIES && strstr(ret_response->body, "acme:error:badNonce") != NULL);
@@ -107,9 +100,7 @@ enum atl_code compute_host_acme_wait(struct compute_host_acme *acme, const char 
     struct atl_wait wait = atl_task_wait(host->task, 5 * ATL_MINUTE, ATL_SECOND);
     do {
         struct compute_host_response response;
-        enum atl_code code = compute_host_acme_post(acme, url, "", &response, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_acme_post(acme, url, "", &response, err));
         const char *now = compute_host_json_text(host, response.body, "status");
         const char *problem = compute_host_describe_problem(response.body, host->arena);
         const char *pause = compute_host_find_header(host, &response, "Retry-After");

@@ -128,9 +128,7 @@ static enum atl_code serve_target(struct compute_host *host, const struct pass *
             continue;
         else
             return ATL_OK;
-        enum atl_code code = compute_host_save_queued(host, &pass->all[i], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_save_queued(host, &pass->all[i], err));
         if (compute_host_is_waiting(delivery) && !compute_host_was_rejected(delivery))
             return ATL_OK;
     }
@@ -150,12 +148,9 @@ static enum atl_code serve_targets(struct compute_host *host, const struct pass 
         }
     for (size_t i = 0; i < failing.count; i++)
         atl_list_remove(&fresh, failing.items[i]);
-    for (size_t i = 0; i < fresh.count + failing.count; i++) {
-        enum atl_code code =
-            serve_target(host, pass, i < fresh.count ? fresh.items[i] : failing.items[i - fresh.count], err);
-        if (code != ATL_OK)
-            return code;
-    }
+    for (size_t i = 0; i < fresh.count + failing.count; i++)
+        ATL_TRY(
+            serve_target(host, pass, i < fresh.count ? fresh.items[i] : failing.items[i - fresh.count], err));
     return ATL_OK;
 }
 
@@ -164,22 +159,16 @@ static enum atl_code deliver(struct compute_host *host, const void *input, struc
     (void)input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct pass pass = {.wait = atl_wait_begin(8 * ATL_MINUTE, 0)};
-    enum atl_code code = compute_host_lock(host, "deliveries", ATL_MINUTE, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "deliveries", ATL_MINUTE, &lock, err));
     pass.ignores_pauses = unlink(compute_host_state_path(host, COMPUTE_HOST_RETRY)) == 0;
     pass.all = compute_host_read_queue(host, COMPUTE_HOST_QUEUE, &pass.count);
     if (pass.count == 0)
         return ATL_OK;
-    code = compute_host_read_entries(host, &pass.entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, &pass.entries, err));
     for (size_t i = 0; i < pass.count; i++) {
         if (pass.all[i].content->matched)
             continue;
-        code = match_message(host, &pass, &pass.all[i], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(match_message(host, &pass, &pass.all[i], err));
     }
     return serve_targets(host, &pass, err);
 }

@@ -10,12 +10,8 @@ static const struct atl_message *const table = &atl_msg_notification_v1_Entry;
 enum atl_code compute_host_read_entries(struct compute_host *host, struct compute_host_entries *ret_entries,
                                         struct atl_error *err)
 {
-    enum atl_code code = compute_host_tree_read(host, "notifications.cfg", &ret_entries->file, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_tree_read(host, "priv/notifications.cfg", &ret_entries->private_file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, "notifications.cfg", &ret_entries->file, err));
+    ATL_TRY(compute_host_tree_read(host, "priv/notifications.cfg", &ret_entries->private_file, err));
     return compute_host_parse_entries(ret_entries->file.bytes, ret_entries->private_file.bytes, host->arena,
                                       &ret_entries->sections, err);
 }
@@ -52,9 +48,7 @@ static enum atl_code find_entry(struct compute_host *host, const void *input,
                                 Atoll__Notification__V1__Entry **ret_entry, struct atl_error *err)
 {
     const char *name = read_parameter(host, input, "name");
-    enum atl_code code = compute_host_read_entries(host, ret_entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, ret_entries, err));
     *ret_entry = compute_host_find_section(&ret_entries->sections, name);
     if (*ret_entry == NULL || strcmp((*ret_entry)->type, find_type(host)) != 0)
         return atl_fail(err, ATL_E_ABSENT, "name", "there is no %s '%s'", find_type(host), name);
@@ -72,9 +66,7 @@ static enum atl_code list_entries(struct compute_host *host, const void *input, 
 {
     (void)input;
     struct compute_host_entries entries;
-    enum atl_code code = compute_host_read_entries(host, &entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, &entries, err));
     Atoll__Notification__V1__EntryList *list = pb_notification_entry_list_new(host->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries.sections.items[i].message;
@@ -90,9 +82,7 @@ static enum atl_code list_targets(struct compute_host *host, const void *input, 
 {
     (void)input;
     struct compute_host_entries entries;
-    enum atl_code code = compute_host_read_entries(host, &entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, &entries, err));
     Atoll__Notification__V1__TargetList *list = pb_notification_target_list_new(host->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Target *row = compute_host_convert_message(
@@ -108,9 +98,7 @@ static enum atl_code get_entry(struct compute_host *host, const void *input, str
 {
     struct compute_host_entries entries;
     Atoll__Notification__V1__Entry *entry = NULL;
-    enum atl_code code = find_entry(host, input, &entries, &entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_entry(host, input, &entries, &entry, err));
     hide_secrets(host, entry);
     entry->digest = compute_host_digest(host, entries.file.bytes);
     host->output = &entry->base;
@@ -124,12 +112,8 @@ static enum atl_code apply(struct compute_host *host, const void *input, struct 
         compute_host_convert_message(host->rpc->input, input, table, host->arena);
     if (change == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the settings do not fit into notifications.cfg");
-    enum atl_code code = compute_host_merge_entry(entry, change, host->is_privileged, host->arena, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_entry(&entries->sections, entry, host->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_merge_entry(entry, change, host->is_privileged, host->arena, err));
+    ATL_TRY(compute_host_check_entry(&entries->sections, entry, host->arena, err));
     return save(host, entries, err);
 }
 
@@ -137,9 +121,7 @@ static enum atl_code add_entry(struct compute_host *host, const void *input, str
 {
     struct compute_host_entries entries;
     const char *name = read_parameter(host, input, "name");
-    enum atl_code code = compute_host_read_entries(host, &entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, &entries, err));
     if (compute_host_find_section(&entries.sections, name) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "name", "a target or matcher '%s' already exists", name);
     Atoll__Notification__V1__Entry *entry = pb_notification_entry_new(host->arena);
@@ -153,16 +135,10 @@ static enum atl_code set_entry(struct compute_host *host, const void *input, str
     struct compute_host_entries entries;
     Atoll__Notification__V1__Entry *entry = NULL;
     const struct atl_message *settings = host->rpc->input->fields[1].sub;
-    enum atl_code code = find_entry(host, input, &entries, &entry, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_digest(entries.file.bytes, read_parameter(host, input, "digest"), err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_delete_settings(table, &entry->base, settings, read_parameter(host, input, "delete"),
-                                        err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_entry(host, input, &entries, &entry, err));
+    ATL_TRY(compute_host_check_digest(entries.file.bytes, read_parameter(host, input, "digest"), err));
+    ATL_TRY(compute_host_delete_settings(table, &entry->base, settings, read_parameter(host, input, "delete"),
+                                         err));
     return apply(host, input, &entries, entry, err);
 }
 
@@ -170,9 +146,7 @@ static enum atl_code remove_entry(struct compute_host *host, const void *input, 
 {
     struct compute_host_entries entries;
     Atoll__Notification__V1__Entry *entry = NULL;
-    enum atl_code code = find_entry(host, input, &entries, &entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_entry(host, input, &entries, &entry, err));
     for (size_t i = 0; i < entries.sections.count && strcmp(entry->origin, "user-created") == 0; i++) {
         const Atoll__Notification__V1__Entry *matcher = (const void *)entries.sections.items[i].message;
         for (size_t k = 0; k < matcher->n_target; k++)
@@ -188,9 +162,7 @@ static enum atl_code test_target(struct compute_host *host, const void *input, s
     const Atoll__Notification__V1__NameRequest *in = input;
     struct compute_host_entries entries;
     struct atl_error why = {0};
-    enum atl_code code = compute_host_read_entries(host, &entries, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_entries(host, &entries, err));
     const Atoll__Notification__V1__Entry *target = compute_host_find_section(&entries.sections, in->name);
     if (target == NULL || strcmp(target->type, "matcher") == 0)
         return atl_fail(err, ATL_E_ABSENT, "name", "there is no target '%s'", in->name);
@@ -237,12 +209,8 @@ static enum atl_code add_jobs(struct compute_host *host, Atoll__Notification__V1
 {
     struct atl_file file;
     struct compute_host_sections jobs = {.table = job_table, .id_field = "id"};
-    enum atl_code code = compute_host_tree_read(host, path, &file, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_parse_sections(&jobs, file.bytes, host->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, path, &file, err));
+    ATL_TRY(compute_host_parse_sections(&jobs, file.bytes, host->arena, err));
     for (size_t i = 0; i < jobs.count; i++)
         add_value(host, list, "job-id", jobs.items[i].name);
     return ATL_OK;
@@ -259,14 +227,10 @@ static enum atl_code list_field_values(struct compute_host *host, const void *in
     Atoll__Notification__V1__FieldValueList *list = pb_notification_field_value_list_new(host->arena);
     for (size_t i = 0; i < ATL_COUNT(types); i++)
         add_value(host, list, "type", types[i]);
-    enum atl_code code = compute_host_tree_list(host, folder, &nodes, &count, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_list(host, folder, &nodes, &count, err));
     for (size_t i = 0; i < count; i++)
         add_value(host, list, "hostname", nodes[i].path + strlen(folder));
-    code = add_jobs(host, list, "jobs.cfg", &atl_msg_backup_v1_JobEntry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(add_jobs(host, list, "jobs.cfg", &atl_msg_backup_v1_JobEntry, err));
     host->output = &list->base;
     return add_jobs(host, list, "replication.cfg", &atl_msg_replication_v1_JobSection, err);
 }

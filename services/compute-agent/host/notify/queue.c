@@ -64,11 +64,8 @@ static enum atl_code write_queued(struct compute_host *host, const char *folder,
     const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
     uint8_t *bytes = atl_arena_alloc(host->arena, protobuf_c_message_get_packed_size(&queued->content->base));
     (void)mkdir(compute_host_state_path(host, folder), 0700); /* it may exist */
-    enum atl_code code =
-        atl_fs_replace(path_of(host, folder, queued->name), bytes,
-                       protobuf_c_message_pack(&queued->content->base, bytes), &options, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_fs_replace(path_of(host, folder, queued->name), bytes,
+                           protobuf_c_message_pack(&queued->content->base, bytes), &options, err));
     const struct atl_list names = limit > 0 ? list_names(host, folder) : (struct atl_list){0};
     for (size_t i = 0; i + limit < names.count; i++)
         (void)unlink(path_of(host, folder, names.items[i]));
@@ -89,9 +86,7 @@ enum atl_code compute_host_enqueue(struct compute_host *host, const Atoll__Notif
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
     const char *digest = compute_host_digest(host, message->id);
-    enum atl_code code = compute_host_lock(host, "queue", 10 * ATL_SECOND, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "queue", 10 * ATL_SECOND, &lock, err));
     if (has_message(host, COMPUTE_HOST_QUEUE, digest) || has_message(host, COMPUTE_HOST_HISTORY, digest))
         return ATL_OK;
     struct timespec now = {0};

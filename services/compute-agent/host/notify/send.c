@@ -16,9 +16,7 @@ static enum atl_code list_recipients(struct compute_host *host, const Atoll__Not
                                      struct atl_list *recipients, struct atl_error *err)
 {
     struct atl_file file;
-    enum atl_code code = compute_host_tree_read(host, "user.cfg", &file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, "user.cfg", &file, err));
     const struct atl_acl *acl = atl_acl_parse(file.bytes, file.size, host->arena, NULL);
     for (size_t i = 0; i < target->n_mailto; i++)
         if (compute_host_is_mail_address(target->mailto[i]))
@@ -167,23 +165,16 @@ enum atl_code compute_host_send_message(struct compute_host *host,
 {
     struct compute_host_webhook webhook;
     struct compute_host_mail mail;
-    enum atl_code code =
-        compute_host_check_entry(&(const struct compute_host_sections){0}, target, host->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_check_entry(&(const struct compute_host_sections){0}, target, host->arena, err));
     if (strcmp(target->type, "gotify") == 0) {
         webhook = write_gotify(host, target, message);
         return send_by_http(host, target, &webhook, err);
     }
     if (strcmp(target->type, "webhook") == 0) {
-        code = compute_host_write_webhook(target, message, host->arena, &webhook, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_write_webhook(target, message, host->arena, &webhook, err));
         return send_by_http(host, target, &webhook, err);
     }
-    code = prepare_mail(host, target, message, &mail, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(prepare_mail(host, target, message, &mail, err));
     return strcmp(target->type, "smtp") == 0 ? send_by_smtp(host, target, &mail, err)
                                              : send_by_sendmail(host, &mail, err);
 }

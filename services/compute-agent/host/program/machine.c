@@ -85,9 +85,7 @@ enum atl_code compute_host_run(struct compute_host *host, const char *const *arg
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     const struct atl_process_options options = {
         .argv = argv, .capture = OUTPUT_MAX_BYTES, .timeout = timeout};
-    enum atl_code code = atl_process_run(&options, &output, NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_process_run(&options, &output, NULL, err));
     *ret_output = atl_arena_strdup(host->arena, output.length > 0 ? output.data : "");
     return ATL_OK;
 }

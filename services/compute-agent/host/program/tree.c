@@ -28,12 +28,8 @@ enum atl_code compute_host_call(struct compute_host *host, const struct atl_rpc 
     const ProtobufCMessage *output = NULL;
     const struct atl_call_options options = {.deadline = CALL_TIMEOUT,
                                              .task = host->task != NULL ? atl_task_upid(host->task) : NULL};
-    enum atl_code code = open_bus(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_bus_call_wait(host->bus, rpc, input, &options, host->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_bus(host, err));
+    ATL_TRY(atl_bus_call_wait(host->bus, rpc, input, &options, host->arena, &output, err));
     if (ret_output != NULL)
         *ret_output = output;
     return ATL_OK;
@@ -43,9 +39,7 @@ static enum atl_code join_cluster(struct compute_host *host, struct atl_error *e
 {
     if (host->directory != NULL)
         return ATL_OK;
-    enum atl_code code = open_bus(host, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_bus(host, err));
     host->directory = atl_directory_new();
     atl_directory_persist(host->directory,
                           atl_arena_format(host->arena, "%s/compute-agent/directory", host->state_dir));
@@ -64,13 +58,12 @@ enum atl_code compute_host_call_node(struct compute_host *host, const char *node
     const ProtobufCMessage *output = NULL;
     if (strcmp(node, host->node) == 0)
         return compute_host_call(host, rpc, input, ret_output, err);
-    enum atl_code code = host->task != NULL ? ATL_OK : join_cluster(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = host->task != NULL ? atl_task_call_at(host->task, &call, host->arena, &output, err)
-                              : atl_bus_call_wait(host->bus, rpc, input, &options, host->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    if (host->task == NULL)
+        ATL_TRY(join_cluster(host, err));
+    if (host->task != NULL)
+        ATL_TRY(atl_task_call_at(host->task, &call, host->arena, &output, err));
+    else
+        ATL_TRY(atl_bus_call_wait(host->bus, rpc, input, &options, host->arena, &output, err));
     if (ret_output != NULL)
         *ret_output = output;
     return ATL_OK;
@@ -79,10 +72,8 @@ enum atl_code compute_host_call_node(struct compute_host *host, const char *node
 enum atl_code compute_host_tree_read(struct compute_host *host, const char *path, struct atl_file *ret_file,
                                      struct atl_error *err)
 {
-    enum atl_code code = open_bus(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_store_get_wait(host->bus, path, host->arena, ret_file, err);
+    ATL_TRY(open_bus(host, err));
+    enum atl_code code = atl_store_get_wait(host->bus, path, host->arena, ret_file, err);
     if (code != ATL_E_ABSENT)
         return code;
     *ret_file = (struct atl_file){.path = atl_arena_strdup(host->arena, path), .bytes = ""};
@@ -107,10 +98,7 @@ enum atl_code compute_host_tree_list(struct compute_host *host, const char *pref
     pb_store_list_request_set_prefix(&request, &prefix, 1);
     for (bool has_more = true; has_more;) {
         const void *output = NULL;
-        enum atl_code code =
-            compute_host_call(host, &atl_rpc_store_v1_Store_List, &request.base, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(compute_host_call(host, &atl_rpc_store_v1_Store_List, &request.base, &output, err));
         const Atoll__Store__V1__ListReply *reply = output;
         for (size_t i = 0; i < reply->n_file; i++) {
             files = atl_arena_grow(host->arena, files, count, &capacity, sizeof *files);
@@ -150,10 +138,8 @@ enum atl_code compute_host_tree_commit(struct compute_host *host, const struct a
                                        struct atl_error *err)
 {
     struct atl_revision revision;
-    enum atl_code code = open_bus(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_txn_send_wait(host->bus, txn, CALL_TIMEOUT, &revision, err);
+    ATL_TRY(open_bus(host, err));
+    enum atl_code code = atl_txn_send_wait(host->bus, txn, CALL_TIMEOUT, &revision, err);
     host->lost_race = code == ATL_E_CONFLICT;
     return code;
 }
@@ -178,10 +164,8 @@ enum atl_code compute_host_tree_write_message(struct compute_host *host, struct 
         return ATL_OK;
     require_unchanged(&txn, file);
     atl_txn_put(&txn, file->path, bytes, size);
-    enum atl_code code = open_bus(host, err);
-    if (code != ATL_OK)
-        return code;
-    code = atl_txn_send_wait(host->bus, &txn, CALL_TIMEOUT, &file->revision, err);
+    ATL_TRY(open_bus(host, err));
+    enum atl_code code = atl_txn_send_wait(host->bus, &txn, CALL_TIMEOUT, &file->revision, err);
     host->lost_race = code == ATL_E_CONFLICT;
     if (code != ATL_OK)
         return code;

@@ -23,10 +23,8 @@ static enum atl_code read_file(struct compute_host *host, const char *node, stru
                                struct atl_error *err)
 {
     struct atl_errors errors = {0};
-    enum atl_code code = compute_host_tree_read(host, atl_arena_format(host->arena, "nodes/%s/config", node),
-                                                &config->file, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_tree_read(host, atl_arena_format(host->arena, "nodes/%s/config", node),
+                                   &config->file, err));
     if (atl_guest_decode(table, config->file.bytes, config->file.size, host->arena, &config->sections,
                          &config->count, &errors) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "%s is not text; repair it with 'atoll store edit'",
@@ -41,9 +39,7 @@ enum atl_code compute_host_read_config(struct compute_host *host, const char *no
                                        Atoll__Node__V1__NodeConfig **ret_config, struct atl_error *err)
 {
     struct config_file config;
-    enum atl_code code = read_file(host, node, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_file(host, node, &config, err));
     *ret_config = (void *)config.sections[0].message;
     return ATL_OK;
 }
@@ -52,9 +48,7 @@ static enum atl_code get_config(struct compute_host *host, const void *input, st
 {
     const Atoll__Node__V1__GetConfigRequest *in = input;
     struct config_file config;
-    enum atl_code code = read_file(host, in->node, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_file(host, in->node, &config, err));
     Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(host->arena);
     reply->config = (void *)config.sections[0].message;
     reply->digest = compute_host_digest(host, config.file.bytes);
@@ -71,12 +65,8 @@ static enum atl_code set_config(struct compute_host *host, const void *input, st
     const Atoll__Node__V1__SetConfigRequest *in = input;
     struct config_file config;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = read_file(host, in->node, &config, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_digest(config.file.bytes, in->digest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_file(host, in->node, &config, err));
+    ATL_TRY(compute_host_check_digest(config.file.bytes, in->digest, err));
     char *rest = atl_arena_strdup(host->arena, in->delete_ != NULL ? in->delete_ : "");
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
         if (in->config != NULL && atl_message_given(table, &in->config->base, name))
@@ -98,9 +88,7 @@ static enum atl_code send_wake(struct compute_host *host, const void *input, str
     Atoll__Node__V1__NodeConfig *config = NULL;
     if (strcmp(in->node, host->node) == 0)
         return atl_fail(err, ATL_E_INVALID, "node", "node %s is running; it cannot wake itself", in->node);
-    enum atl_code code = compute_host_read_config(host, in->node, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_config(host, in->node, &config, err));
     const Atoll__Node__V1__WakeSetting *wake = config->wakeonlan;
     uint8_t packet[COMPUTE_HOST_WAKE_BYTES];
     if (wake == NULL || wake->mac == NULL || !compute_host_build_wake_packet(wake->mac, packet))

@@ -19,9 +19,7 @@ static enum atl_code get_hosts(struct compute_host *host, const void *input, str
 {
     (void)input;
     Atoll__Node__V1__GetHostsReply *reply = pb_node_get_hosts_reply_new(host->arena);
-    enum atl_code code = compute_host_read_file(host, HOSTS_FILE, &reply->data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_file(host, HOSTS_FILE, &reply->data, err));
     reply->digest = compute_host_digest(host, reply->data);
     host->output = &reply->base;
     return ATL_OK;
@@ -33,18 +31,10 @@ static enum atl_code set_hosts(struct compute_host *host, const void *input, str
     ATL_CLOSE_AT_EXIT int lock = -1;
     char *old_text = NULL;
     char *text = NULL;
-    enum atl_code code = compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_read_file(host, HOSTS_FILE, &old_text, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_digest(old_text, in->digest, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_check_hosts(in->data, old_text, host->node, host->arena, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err));
+    ATL_TRY(compute_host_read_file(host, HOSTS_FILE, &old_text, err));
+    ATL_TRY(compute_host_check_digest(old_text, in->digest, err));
+    ATL_TRY(compute_host_check_hosts(in->data, old_text, host->node, host->arena, &text, err));
     return compute_host_write_file(HOSTS_FILE, text, 0644, err);
 }
 
@@ -52,12 +42,10 @@ static enum atl_code set_resolved(struct compute_host *host, const char *search,
                                   struct atl_error *err)
 {
     (void)mkdir(RESOLVED_FOLDER, 0755); /* it may exist */
-    enum atl_code code = compute_host_write_file(
+    ATL_TRY(compute_host_write_file(
         RESOLVED_FOLDER "/atoll.conf",
         atl_arena_format(host->arena, "[Resolve]\nDNS=\nDNS=%s\nDomains=\nDomains=%s\n", servers, search),
-        0644, err);
-    if (code != ATL_OK)
-        return code;
+        0644, err));
     return compute_host_control_unit(host, "systemd-resolved", "RestartUnit", err);
 }
 
@@ -70,9 +58,7 @@ static enum atl_code set_dns(struct compute_host *host, const void *input, struc
     const char *servers =
         atl_arena_format(host->arena, "%s %s %s", in->dns1 != NULL ? in->dns1 : "",
                          in->dns2 != NULL ? in->dns2 : "", in->dns3 != NULL ? in->dns3 : "");
-    enum atl_code code = compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err));
     bool is_link = readlink(RESOLVER, target, sizeof target - 1) > 0;
     if (is_link && strstr(target, "/systemd/") != NULL)
         return set_resolved(host, in->search, servers, err);
@@ -82,9 +68,7 @@ static enum atl_code set_dns(struct compute_host *host, const void *input, struc
             "another program manages " RESOLVER
             ", which is a link to '%s'; change the settings there, or replace the link with a file",
             target);
-    code = compute_host_read_file(host, RESOLVER, &old_text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_read_file(host, RESOLVER, &old_text, err));
     return compute_host_write_file(
         RESOLVER, compute_host_edit_resolver(old_text, in->search, servers, host->arena), 0644, err);
 }
@@ -99,10 +83,9 @@ static enum atl_code set_time(struct compute_host *host, const void *input, stru
         strncmp(compute_host_read_optional(host, zone), "TZif", 4) != 0)
         return atl_fail(err, ATL_E_INVALID, "timezone",
                         "there is no time zone '%s'; use a name such as Europe/Vienna or UTC", in->timezone);
-    enum atl_code code = compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err));
     (void)unlink(temporary);
+    enum atl_code code = ATL_OK;
     if (symlink(zone, temporary) != 0 || rename(temporary, "/etc/localtime") != 0) {
         code = atl_fail(err, ATL_E_IO, NULL, "cannot replace /etc/localtime: %s", strerror(errno));
         (void)unlink(temporary);

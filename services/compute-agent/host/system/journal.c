@@ -186,12 +186,8 @@ static enum atl_code get_journal(struct compute_host *host, const void *input, s
     JOURNAL_AT_EXIT sd_journal *journal = NULL;
     bool is_forward =
         in->startcursor != NULL || (in->has_since && in->lastentries == 0 && in->endcursor == NULL);
-    enum atl_code code = open_journal(host, in, &journal, err);
-    if (code != ATL_OK)
-        return code;
-    code = seek_start(journal, in, is_forward, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_journal(host, in, &journal, err));
+    ATL_TRY(seek_start(journal, in, is_forward, err));
     Atoll__Node__V1__JournalReply *reply = pb_node_journal_reply_new(host->arena);
     read_lines(host, journal, in, is_forward, reply);
     for (size_t i = 0; !is_forward && i < reply->n_line / 2; i++) {
@@ -228,18 +224,10 @@ static enum atl_code get_syslog(struct compute_host *host, const void *input, st
     Atoll__Node__V1__JournalRequest filter = pb_node_journal_request();
     filter.unit = in->service;
     filter.has_until = in->until != NULL;
-    enum atl_code code = parse_local_time(in->since, "since", &filter.since, err);
-    if (code != ATL_OK)
-        return code;
-    code = parse_local_time(in->until, "until", &filter.until, err);
-    if (code != ATL_OK)
-        return code;
-    code = open_journal(host, &filter, &journal, err);
-    if (code != ATL_OK)
-        return code;
-    code = seek_start(journal, &filter, true, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(parse_local_time(in->since, "since", &filter.since, err));
+    ATL_TRY(parse_local_time(in->until, "until", &filter.until, err));
+    ATL_TRY(open_journal(host, &filter, &journal, err));
+    ATL_TRY(seek_start(journal, &filter, true, err));
     size_t limit = in->has_limit ? (size_t)in->limit : SYSLOG_DEFAULT_LINES;
     limit = limit > 0 && limit < LINES_MAX ? limit : LINES_MAX;
     Atoll__Node__V1__SyslogReply *reply = pb_node_syslog_reply_new(host->arena);

@@ -24,11 +24,8 @@ enum atl_code compute_host_list_updates(struct compute_host *host, Atoll__Node__
                                         struct atl_error *err)
 {
     char *text = NULL;
-    enum atl_code code =
-        compute_host_run(host, (const char *const[]){"apt-get", "--simulate", "dist-upgrade", NULL},
-                         QUERY_TIMEOUT, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_run(host, (const char *const[]){"apt-get", "--simulate", "dist-upgrade", NULL},
+                             QUERY_TIMEOUT, &text, err));
     Atoll__Node__V1__PackageList *list = compute_host_parse_simulation(text, host->arena);
     *ret_list = list;
     if (list->n_entry == 0)
@@ -40,9 +37,7 @@ enum atl_code compute_host_list_updates(struct compute_host *host, Atoll__Node__
     for (size_t i = 0; i < list->n_entry; i++)
         argv[3 + i] =
             atl_arena_format(host->arena, "%s=%s", list->entry[i]->package, list->entry[i]->version);
-    code = compute_host_run(host, argv, QUERY_TIMEOUT, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_run(host, argv, QUERY_TIMEOUT, &text, err));
     compute_host_add_descriptions(list, text, host->arena);
     return ATL_OK;
 }
@@ -53,11 +48,9 @@ enum atl_code compute_host_list_versions(struct compute_host *host, Atoll__Node_
     char *text = NULL;
     static const char format[] = COMPUTE_HOST_DPKG_FORMAT;
     struct utsname system = {0};
-    enum atl_code code =
-        compute_host_run(host, (const char *const[]){"dpkg-query", "--show", "--showformat", format, NULL},
-                         20 * ATL_SECOND, &text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_run(host,
+                             (const char *const[]){"dpkg-query", "--show", "--showformat", format, NULL},
+                             20 * ATL_SECOND, &text, err));
     (void)uname(&system);
     const char *own = atl_arena_format(
         host->arena,
@@ -76,11 +69,9 @@ static enum atl_code list_packages(struct compute_host *host, const void *input,
 {
     (void)input;
     Atoll__Node__V1__PackageList *list = NULL;
-    enum atl_code code = (host->rpc == &atl_rpc_node_v1_NodePackages_ListUpdates
-                              ? compute_host_list_updates
-                              : compute_host_list_versions)(host, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY((host->rpc == &atl_rpc_node_v1_NodePackages_ListUpdates
+                 ? compute_host_list_updates
+                 : compute_host_list_versions)(host, &list, err));
     host->output = &list->base;
     return ATL_OK;
 }
@@ -232,11 +223,9 @@ static enum atl_code announce_updates(struct compute_host *host, const Atoll__No
     message.type = atl_arena_strdup(host->arena, "package-updates");
     message.severity = atl_arena_strdup(host->arena, "info");
     message.title = atl_arena_format(host->arena, "New software packages available (%s)", host->node);
-    enum atl_code code = compute_host_notify(
+    ATL_TRY(compute_host_notify(
         host, &message,
-        atl_arena_format(host->arena, "Node %s has these updates:\n\n%s", host->node, lines.data), err);
-    if (code != ATL_OK)
-        return code;
+        atl_arena_format(host->arena, "Node %s has these updates:\n\n%s", host->node, lines.data), err));
     return compute_host_write_file(path, lines.data, 0600, err);
 }
 
@@ -244,12 +233,8 @@ static enum atl_code refresh_and_count(struct compute_host *host, bool is_quiet,
                                        struct atl_error *err)
 {
     Atoll__Node__V1__PackageList *list = NULL;
-    enum atl_code code = compute_host_refresh_packages(host, is_quiet, err);
-    if (code != ATL_OK)
-        return code;
-    code = compute_host_list_updates(host, &list, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_refresh_packages(host, is_quiet, err));
+    ATL_TRY(compute_host_list_updates(host, &list, err));
     atl_task_log(host->task, "updates: %zu", list->n_entry);
     return notifies ? announce_updates(host, list, err) : ATL_OK;
 }

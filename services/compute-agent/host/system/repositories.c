@@ -163,9 +163,7 @@ static enum atl_code get_repositories(struct compute_host *host, const void *inp
 static enum atl_code begin_change(struct compute_host *host, const char *digest, int *ret_lock,
                                   struct survey *ret_survey, struct atl_error *err)
 {
-    enum atl_code code = compute_host_lock(host, "repositories", 10 * ATL_SECOND, ret_lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(compute_host_lock(host, "repositories", 10 * ATL_SECOND, ret_lock, err));
     *ret_survey = read_all(host);
     return atl_digest_check(ret_survey->reply->digest, digest, err);
 }
@@ -186,9 +184,7 @@ static enum atl_code set_repository(struct compute_host *host, const void *input
     const Atoll__Node__V1__SetRepositoryRequest *in = input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct survey survey;
-    enum atl_code code = begin_change(host, in->digest, &lock, &survey, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
     size_t file = 0;
     while (file < survey.reply->n_files && strcmp(survey.reply->files[file]->path, in->path) != 0)
         file++;
@@ -216,9 +212,7 @@ static enum atl_code add_repository(struct compute_host *host, const void *input
                         "Atoll does not use the repository '%s'; choose debian, debian-updates, "
                         "debian-security or debian-backports",
                         in->handle);
-    enum atl_code code = begin_change(host, in->digest, &lock, &survey, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
     if (survey.codename[0] == '\0')
         return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
     const char *suite = atl_arena_format(host->arena, "%s%s", survey.codename, standard->suffix);

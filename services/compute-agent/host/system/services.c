@@ -62,9 +62,7 @@ static enum atl_code get_service(struct compute_host *host, const void *input, s
 
 static enum atl_code check_control(struct compute_host *host, const void *input, struct atl_error *err)
 {
-    enum atl_code code = get_service(host, input, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(get_service(host, input, err));
     const Atoll__Node__V1__Service *row = (const void *)ATL_STEAL(host->output);
     if (strcmp(row->unit_state, "not-found") == 0)
         return atl_fail(err, ATL_E_ABSENT, "service", "%s is not installed on this node", row->service);

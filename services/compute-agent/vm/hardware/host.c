@@ -156,8 +156,8 @@ enum atl_code compute_host_find_place(enum compute_catalog_kind kind, const stru
     if (kind == COMPUTE_USB)
         return compute_host_find_usb(place->id, place->path, arena, ret_found, err);
     if (kind == COMPUTE_PCI) {
-        enum atl_code code = compute_host_find_pci(place->path, arena, ret_found, err);
-        return code == ATL_OK ? check_pci_identity(place, arena, err) : code;
+        ATL_TRY(compute_host_find_pci(place->path, arena, ret_found, err));
+        return check_pci_identity(place, arena, err);
     }
     if (stat(place->path, &about) != 0 || !S_ISDIR(about.st_mode))
         return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no folder '%s'", place->path);

@@ -81,9 +81,7 @@ static enum atl_code add_to_conf(struct admission *admission, struct atl_error *
                                               .id = params->nodeid,
                                               .votes = params->has_votes ? params->votes : UINT32_MAX,
                                               .links = {admission->links[0], admission->links[1]}};
-    enum atl_code code = config_cluster_conf(admission->cluster, admission->arena, conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_conf(admission->cluster, admission->arena, conf, err));
     const char *key = atl_arena_format(admission->arena, ".state/key/%s", admission->node);
     bool has_key = config_tree_get(config_store_ahead(admission->cluster->config->store), key) != NULL;
     const struct config_corosync_node *existing = config_corosync_find(conf, admission->node);
@@ -103,9 +101,7 @@ static enum atl_code check_node(struct admission *admission, struct atl_error *e
     const Atoll__Cluster__V1__NewNode *params = admission->params;
     bool writable = false;
     (void)config_store_age(admission->cluster->config->store, &writable);
-    enum atl_code code = config_links_read(params->link, params->n_link, admission->links, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_links_read(params->link, params->n_link, admission->links, err));
     if (admission->links[0] == NULL)
         admission->links[0] = params->new_node_ip;
     if (admission->links[0] == NULL || !config_address_valid(admission->links[0]))
@@ -113,8 +109,8 @@ static enum atl_code check_node(struct admission *admission, struct atl_error *e
                         "give an address at which the other nodes can reach the node");
     if (!writable)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the cluster has no quorum: joining is not possible");
-    code = check_guests(admission, err);
-    return code == ATL_OK ? add_to_conf(admission, err) : code;
+    ATL_TRY(check_guests(admission, err));
+    return add_to_conf(admission, err);
 }
 
 static enum atl_code check_witness(struct admission *admission, struct atl_error *err)
@@ -124,10 +120,9 @@ static enum atl_code check_witness(struct admission *admission, struct atl_error
     (void)config_store_age(admission->cluster->config->store, &writable);
     if (!writable)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the cluster has no quorum: joining is not possible");
-    enum atl_code code = config_cluster_conf(admission->cluster, admission->arena, conf, err);
-    if (code == ATL_OK)
-        code = config_witness_check_address(conf, admission->links[0], err);
-    return code == ATL_OK ? config_pki_key_hash(admission->csr, admission->key, err) : code;
+    ATL_TRY(config_cluster_conf(admission->cluster, admission->arena, conf, err));
+    ATL_TRY(config_witness_check_address(conf, admission->links[0], err));
+    return config_pki_key_hash(admission->csr, admission->key, err);
 }
 
 /* --- the answer --- */
@@ -143,12 +138,8 @@ static enum atl_code fill_certificate(struct admission *admission, struct atl_er
                                                .address = admission->links[0],
                                                .cluster =
                                                    admission->witness ? NULL : admission->conf.cluster};
-    enum atl_code code =
-        config_pki_sign(node_files, &config_pki_current, admission->csr, &subject, &cert, err);
-    if (code == ATL_OK)
-        code = config_node_files_read(node_files, "etcd/ca.pem", &ca, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_pki_sign(node_files, &config_pki_current, admission->csr, &subject, &cert, err));
+    ATL_TRY(config_node_files_read(node_files, "etcd/ca.pem", &ca, err));
     reply->certificate = atl_arena_strdup(admission->arena, cert.data);
     reply->ca = atl_arena_strdup(admission->arena, ca.data);
     pb_cluster_add_node_reply_set_generation(reply, config_secrets_generation(node_files));
@@ -179,12 +170,10 @@ static enum atl_code fill_files(struct admission *admission, struct atl_error *e
     struct atl_buf seal ATL_BUF_AT_EXIT = {0};
     struct atl_buf conf ATL_BUF_AT_EXIT = {0};
     atl_assert(!admission->witness);
-    enum atl_code code = config_node_files_read(node_files, "corosync/authkey", &authkey, err);
-    if (code != ATL_OK || authkey.length > CONFIG_AUTHKEY_MAX)
-        return code != ATL_OK ? code : atl_fail(err, ATL_E_LIMIT, NULL, "corosync's key is too long");
-    code = config_node_files_read(node_files, CONFIG_SEAL_FILE, &seal, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_node_files_read(node_files, "corosync/authkey", &authkey, err));
+    if (authkey.length > CONFIG_AUTHKEY_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "corosync's key is too long");
+    ATL_TRY(config_node_files_read(node_files, CONFIG_SEAL_FILE, &seal, err));
     config_corosync_write(&admission->conf, &(const struct config_corosync_local){.dir = NULL}, &conf);
     reply->corosync_conf = atl_arena_strdup(admission->arena, conf.data);
     reply->corosync_authkey = encode_and_wipe(&authkey, admission->arena);

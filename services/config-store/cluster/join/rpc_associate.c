@@ -54,9 +54,7 @@ static enum atl_code check_name(const struct config_cluster *cluster, const char
                                 struct atl_arena *arena, struct atl_error *err)
 {
     struct config_corosync *conf = atl_arena_new(arena, struct config_corosync);
-    enum atl_code code = config_cluster_conf(cluster, arena, conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_conf(cluster, arena, conf, err));
     const Atoll__Store__V1__DirectoryNode *record = find_record(cluster, name, arena);
     const char *joining = atl_arena_format(arena, CONFIG_JOINING_FOLDER "%s", name);
     if (config_corosync_find(conf, name) != NULL || (record != NULL && !is_associate(record)) ||
@@ -134,15 +132,11 @@ static enum atl_code check_admission(struct admit_op *admit_op, struct atl_error
     const Atoll__Cluster__V1__AdmitAssociateRequest *params = admit_op->params;
     const struct config_token_claim claim = {
         .secret = params->secret, .node = params->hostname, .kind = CONFIG_TOKEN_ASSOCIATE};
-    enum atl_code code =
-        config_token_check(admit_op->cluster, admit_op->arena, &claim, &admit_op->token, err);
-    if (code == ATL_OK)
-        code = check_name(admit_op->cluster, params->hostname, admit_op->arena, err);
-    if (code == ATL_OK && !config_address_valid(params->address))
-        code = atl_fail(err, ATL_E_INVALID, "address", "'%s' is not an address that the nodes can reach",
+    ATL_TRY(config_token_check(admit_op->cluster, admit_op->arena, &claim, &admit_op->token, err));
+    ATL_TRY(check_name(admit_op->cluster, params->hostname, admit_op->arena, err));
+    if (!config_address_valid(params->address))
+        return atl_fail(err, ATL_E_INVALID, "address", "'%s' is not an address that the nodes can reach",
                         params->address);
-    if (code != ATL_OK)
-        return code;
     for (size_t i = 0; i < sizeof admit_op->key; i++)
         admit_op->key[i] =
             (uint8_t)(parse_hex_digit(params->key[2 * i]) << 4 | parse_hex_digit(params->key[2 * i + 1]));

@@ -128,24 +128,17 @@ static enum atl_code save_files(struct config_cluster_task *cluster_task, struct
     const char *members = atl_peer_text(data, "members");
     if (text == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the answer has no corosync.conf: does Atoll run there?");
-    enum atl_code code = config_corosync_read(text, strlen(text), &cluster_task->arena, conf, err);
-    if (code == ATL_OK)
-        code = decode_secret(data, "corosync_authkey", &authkey, err);
-    if (code == ATL_OK)
-        code = save_priv_key(cluster_task, data, err);
-    if (code == ATL_OK)
-        code = save_generation(cluster_task, data, err);
-    if (code == ATL_OK)
-        code = write_text(cluster_task, data, "ca", "etcd/ca.pem", err);
-    if (code == ATL_OK)
-        code = write_text(cluster_task, data, "certificate", "etcd/node.pem", err);
-    if (code == ATL_OK)
-        code = config_cluster_task_write(
-            cluster_task,
-            &(const struct config_cluster_task_texts){
-                .corosync = conf, .authkey = &authkey, .members = members, .no_etcd = members == NULL},
-            err);
-    return code;
+    ATL_TRY(config_corosync_read(text, strlen(text), &cluster_task->arena, conf, err));
+    ATL_TRY(decode_secret(data, "corosync_authkey", &authkey, err));
+    ATL_TRY(save_priv_key(cluster_task, data, err));
+    ATL_TRY(save_generation(cluster_task, data, err));
+    ATL_TRY(write_text(cluster_task, data, "ca", "etcd/ca.pem", err));
+    ATL_TRY(write_text(cluster_task, data, "certificate", "etcd/node.pem", err));
+    return config_cluster_task_write(
+        cluster_task,
+        &(const struct config_cluster_task_texts){
+            .corosync = conf, .authkey = &authkey, .members = members, .no_etcd = members == NULL},
+        err);
 }
 
 static enum atl_code obtain_cluster_files(struct config_cluster_task *cluster_task,
@@ -154,10 +147,9 @@ static enum atl_code obtain_cluster_files(struct config_cluster_task *cluster_ta
     const Atoll__Cluster__V1__ClusterWork *spec = cluster_task->spec;
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
     struct json_object *data = NULL;
-    enum atl_code code = config_pki_create_key(&cluster_task->node_files, &csr, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_pki_create_key(&cluster_task->node_files, &csr, err));
     struct atl_peer *peer = atl_peer_new(spec->endpoint, spec->fingerprint);
+    enum atl_code code = ATL_OK;
     if (spec->secret == NULL)
         code = atl_peer_login(peer, spec->username, spec->password, err);
     if (code == ATL_OK)
@@ -191,12 +183,10 @@ static enum atl_code join_steps(struct config_cluster_task *cluster_task, struct
 {
     struct config_corosync conf = {.count = 0};
     atl_task_progress(cluster_task->task, 0.1, "contacting %s", cluster_task->spec->endpoint);
-    enum atl_code code = obtain_cluster_files(cluster_task, &conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(obtain_cluster_files(cluster_task, &conf, err));
     atl_task_log(cluster_task->task, "admitted to cluster '%s' as %s", conf.cluster, cluster_task->address);
     config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_FILES);
-    code = config_cluster_task_set_state(cluster_task, CONFIG_JOINING, &conf, err);
+    enum atl_code code = config_cluster_task_set_state(cluster_task, CONFIG_JOINING, &conf, err);
     config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_DECIDED);
     bool votes = config_node_files_votes(&cluster_task->node_files);
     if (code == ATL_OK && votes)

@@ -124,9 +124,7 @@ static enum atl_code choose_admitting_node(struct config_service *config, struct
 {
     struct atl_buf key ATL_BUF_AT_EXIT = {0};
     struct config_corosync *conf = atl_arena_new(arena, struct config_corosync);
-    enum atl_code code = config_cluster_conf(config->cluster, arena, conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_conf(config->cluster, arena, conf, err));
     bool ours =
         config_node_files_read(&config->cluster->node_files, config_pki_current.key, &key, NULL) == ATL_OK;
     if (ours)
@@ -152,9 +150,7 @@ static enum atl_code build_token(struct config_service *config, const char *addr
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct atl_buf endpoint ATL_BUF_AT_EXIT = {0};
     struct config_corosync_node node = {.id = 0};
-    enum atl_code code = choose_admitting_node(config, &arena, &node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(choose_admitting_node(config, &arena, &node, err));
     atl_assert(node.name != NULL);
     const char *fingerprint = config_fingerprint_of(config, node.name);
     config_endpoint_write(node.links[0], CONFIG_GATEWAY_PORT, &endpoint);

@@ -130,8 +130,8 @@ enum atl_code config_pki_create_ca(const struct config_node_files *node_files,
               X509_sign(cert, key, EVP_sha256()) > 0 && cert_to_pem(cert, &pem);
     if (!ok)
         return fail_openssl(err, "the cluster's certificate authority");
-    enum atl_code code = write_key(node_files, authority->key, key, err);
-    return code == ATL_OK ? config_node_files_write(node_files, authority->cert, &pem, err) : code;
+    ATL_TRY(write_key(node_files, authority->key, key, err));
+    return config_node_files_write(node_files, authority->cert, &pem, err);
 }
 
 static enum atl_code create_request(EVP_PKEY *key, struct atl_buf *ret_csr, struct atl_error *err)
@@ -152,8 +152,8 @@ enum atl_code config_pki_create_key(const struct config_node_files *node_files, 
     EVP_PKEY *key KEY_AT_EXIT = EVP_EC_gen("P-256");
     if (key == NULL)
         return fail_openssl(err, "a key");
-    enum atl_code code = write_key(node_files, "etcd/node.key", key, err);
-    return code == ATL_OK ? create_request(key, ret_csr, err) : code;
+    ATL_TRY(write_key(node_files, "etcd/node.key", key, err));
+    return create_request(key, ret_csr, err);
 }
 
 /* --- signing --- */
@@ -178,9 +178,7 @@ enum atl_code config_pki_request(const struct config_node_files *node_files, str
                                  struct atl_error *err)
 {
     struct atl_buf pem ATL_BUF_AT_EXIT = {0};
-    enum atl_code code = config_node_files_read(node_files, "etcd/node.key", &pem, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_node_files_read(node_files, "etcd/node.key", &pem, err));
     EVP_PKEY *key KEY_AT_EXIT = read_key(pem.data);
     explicit_bzero(pem.data, pem.capacity);
     return key != NULL ? create_request(key, ret_csr, err)
@@ -251,9 +249,7 @@ enum atl_code config_pki_sign(const struct config_node_files *node_files,
         return atl_fail(err, ATL_E_STATE, NULL,
                         "this node does not have the key of the cluster's certificate authority; use one of "
                         "the first three nodes");
-    enum atl_code code = config_node_files_read(node_files, authority->cert, &ca_pem, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_node_files_read(node_files, authority->cert, &ca_pem, err));
     EVP_PKEY *ca_key KEY_AT_EXIT = read_key(key_pem.data);
     explicit_bzero(key_pem.data, key_pem.capacity);
     X509 *ca CERT_AT_EXIT = read_cert(ca_pem.data);

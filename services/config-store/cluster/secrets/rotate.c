@@ -372,9 +372,7 @@ static enum atl_code restart_etcd(struct config_rotate *rotate, const struct con
         return ATL_OK;
     }
     rotate->old_pid = config_daemon_pid(node_files, "etcd");
-    enum atl_code code = config_daemon_set(node_files, "etcd", CONFIG_DAEMON_RESTART, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_daemon_set(node_files, "etcd", CONFIG_DAEMON_RESTART, err));
     rotate->is_restarting = true;
     rotate->restarted_at = atl_loop_now(rotate->cluster->config->loop);
     rotate->restart_phase = (struct config_rotation){.generation = done->generation, .phase = done->phase};
@@ -486,26 +484,21 @@ static enum atl_code install_missed_secrets(struct config_rotate *rotate,
     atl_log(ATL_NOTICE, "secrets",
             "generation %" PRIu64 " of the shared secrets was created while this node was offline",
             secrets->generation);
-    enum atl_code code = config_secrets_save_next(&cluster->node_files, secrets, err);
-    if (code == ATL_OK)
-        code = config_secrets_apply(&cluster->node_files, CONFIG_ROTATION_DROP, err);
-    if (code == ATL_OK)
-        code = reload_seal_key(cluster, err);
-    if (code == ATL_OK && config_node_files_votes(&cluster->node_files))
-        code = config_daemon_set(&cluster->node_files, "etcd", CONFIG_DAEMON_RESTART, err);
-    if (code == ATL_OK)
-        code = config_daemon_set(&cluster->node_files, "corosync", CONFIG_DAEMON_RESTART, err);
-    return code == ATL_OK ? restart_qdevice(cluster, err) : code;
+    ATL_TRY(config_secrets_save_next(&cluster->node_files, secrets, err));
+    ATL_TRY(config_secrets_apply(&cluster->node_files, CONFIG_ROTATION_DROP, err));
+    ATL_TRY(reload_seal_key(cluster, err));
+    if (config_node_files_votes(&cluster->node_files))
+        ATL_TRY(config_daemon_set(&cluster->node_files, "etcd", CONFIG_DAEMON_RESTART, err));
+    ATL_TRY(config_daemon_set(&cluster->node_files, "corosync", CONFIG_DAEMON_RESTART, err));
+    return restart_qdevice(cluster, err);
 }
 
 static enum atl_code install_certificate(struct config_rotate *rotate, const struct atl_buf *certificate,
                                          struct atl_error *err)
 {
-    enum atl_code code =
-        config_node_files_write(&rotate->cluster->node_files, "etcd/node.pem", certificate, err);
-    if (code == ATL_OK)
-        atl_log(ATL_NOTICE, "certificate-renewed", "renewed the certificate of this node's etcd");
-    return code;
+    ATL_TRY(config_node_files_write(&rotate->cluster->node_files, "etcd/node.pem", certificate, err));
+    atl_log(ATL_NOTICE, "certificate-renewed", "renewed the certificate of this node's etcd");
+    return ATL_OK;
 }
 
 static enum atl_code install_renewed(struct config_rotate *rotate, const struct config_secrets *secrets,
@@ -514,12 +507,9 @@ static enum atl_code install_renewed(struct config_rotate *rotate, const struct 
     const struct config_node_files *node_files = &rotate->cluster->node_files;
     if (secrets->generation != config_secrets_generation(node_files))
         return ATL_OK; /* a rotation has started, which issues a new certificate anyway */
-    enum atl_code code = ATL_OK;
     if (secrets->ca_key.length > 0)
-        code = config_node_files_write(node_files, config_pki_current.key, &secrets->ca_key, err);
-    return code == ATL_OK && secrets->certificate.length > 0
-               ? install_certificate(rotate, &secrets->certificate, err)
-               : code;
+        ATL_TRY(config_node_files_write(node_files, config_pki_current.key, &secrets->ca_key, err));
+    return secrets->certificate.length > 0 ? install_certificate(rotate, &secrets->certificate, err) : ATL_OK;
 }
 
 static void on_secrets(enum atl_code code, const struct atl_error *error,

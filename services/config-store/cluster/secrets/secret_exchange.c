@@ -21,9 +21,7 @@ struct get_op { /* state of one GetSecrets request */
 static enum atl_code find_caller(struct get_op *get_op, const char *node, struct atl_error *err)
 {
     struct config_corosync *conf = atl_arena_new(get_op->arena, struct config_corosync);
-    enum atl_code code = config_cluster_conf(get_op->cluster, get_op->arena, conf, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_cluster_conf(get_op->cluster, get_op->arena, conf, err));
     get_op->caller = node != NULL ? config_corosync_find(conf, node) : NULL;
     if (get_op->caller == NULL)
         return atl_fail(err, ATL_E_DENIED, NULL, "only other nodes of the cluster may call this method");
@@ -61,16 +59,14 @@ static enum atl_code fill_secrets(struct get_op *get_op, Atoll__Cluster__V1__Get
     struct config_secrets secrets CONFIG_SECRETS_AT_EXIT = {.generation = 0};
     const struct config_node_files *node_files = &get_op->cluster->node_files;
     atl_assert(get_op->caller != NULL);
-    enum atl_code code = config_secrets_read(node_files, get_op->next, &secrets, err);
-    if (code == ATL_OK && get_op->params->csr != NULL)
-        code = config_pki_sign(node_files, get_op->next ? &config_pki_next : &config_pki_current,
-                               get_op->params->csr,
-                               &(const struct config_pki_subject){.node = get_op->caller->name,
-                                                                  .address = get_op->caller->links[0],
-                                                                  .cluster = get_op->cluster->conf.cluster},
-                               &secrets.certificate, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_secrets_read(node_files, get_op->next, &secrets, err));
+    if (get_op->params->csr != NULL)
+        ATL_TRY(config_pki_sign(node_files, get_op->next ? &config_pki_next : &config_pki_current,
+                                get_op->params->csr,
+                                &(const struct config_pki_subject){.node = get_op->caller->name,
+                                                                   .address = get_op->caller->links[0],
+                                                                   .cluster = get_op->cluster->conf.cluster},
+                                &secrets.certificate, err));
     reply->ca = atl_arena_strdup(get_op->arena, secrets.ca.data);
     if (secrets.certificate.length > 0)
         reply->certificate = atl_arena_strdup(get_op->arena, secrets.certificate.data);
@@ -141,9 +137,7 @@ enum atl_code config_request_secrets(struct config_secrets_call *secrets_call, s
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
     Atoll__Cluster__V1__GetSecretsRequest request = pb_cluster_get_secrets_request();
     atl_assert(secrets_call->call == NULL);
-    enum atl_code code = config_pki_request(&cluster->node_files, &csr, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_pki_request(&cluster->node_files, &csr, err));
     request.csr = csr.data;
     request.has_generation = query->generation != 0;
     request.generation = query->generation;

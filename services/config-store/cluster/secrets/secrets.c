@@ -81,23 +81,20 @@ bool config_secrets_prepared(const struct config_node_files *node_files, uint64_
 static enum atl_code write_next_secrets(const struct config_node_files *node_files,
                                         const struct config_secrets *secrets, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_write(node_files, "next/ca.pem", &secrets->ca, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(node_files, "next/node.pem", &secrets->certificate, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(node_files, "next/authkey", &secrets->authkey, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(node_files, "next/priv.key", &secrets->priv_key, err);
-    if (code == ATL_OK && secrets->ca_key.length > 0)
-        code = config_node_files_write(node_files, config_pki_next.key, &secrets->ca_key, err);
-    return code == ATL_OK ? write_number(node_files, NEXT_GENERATION, secrets->generation, err) : code;
+    ATL_TRY(config_node_files_write(node_files, "next/ca.pem", &secrets->ca, err));
+    ATL_TRY(config_node_files_write(node_files, "next/node.pem", &secrets->certificate, err));
+    ATL_TRY(config_node_files_write(node_files, "next/authkey", &secrets->authkey, err));
+    ATL_TRY(config_node_files_write(node_files, "next/priv.key", &secrets->priv_key, err));
+    if (secrets->ca_key.length > 0)
+        ATL_TRY(config_node_files_write(node_files, config_pki_next.key, &secrets->ca_key, err));
+    return write_number(node_files, NEXT_GENERATION, secrets->generation, err);
 }
 
 enum atl_code config_secrets_save_next(const struct config_node_files *node_files,
                                        const struct config_secrets *secrets, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_empty(node_files, "next", err);
-    return code == ATL_OK ? write_next_secrets(node_files, secrets, err) : code;
+    ATL_TRY(config_node_files_empty(node_files, "next", err));
+    return write_next_secrets(node_files, secrets, err);
 }
 
 enum atl_code config_secrets_create(const struct config_node_files *node_files,
@@ -107,21 +104,15 @@ enum atl_code config_secrets_create(const struct config_node_files *node_files,
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
     char *name ATL_FREE_AT_EXIT =
         atl_format("Atoll cluster %s, %" PRIu64, options->cluster, options->generation);
-    enum atl_code code = config_node_files_empty(node_files, "next", err);
-    if (code == ATL_OK)
-        code = config_pki_create_ca(node_files, &config_pki_next, name, err);
-    if (code == ATL_OK)
-        code = config_node_files_read(node_files, config_pki_next.cert, &secrets.ca, err);
-    if (code == ATL_OK)
-        code = config_pki_request(node_files, &csr, err);
-    if (code == ATL_OK)
-        code = config_pki_sign(node_files, &config_pki_next, csr.data, &options->subject,
-                               &secrets.certificate, err);
-    if (code == ATL_OK)
-        code = config_secrets_authkey(&secrets.authkey, err);
-    if (code == ATL_OK)
-        code = append_random_key(CONFIG_SEAL_KEY_SIZE, &secrets.priv_key, err);
-    return code == ATL_OK ? write_next_secrets(node_files, &secrets, err) : code;
+    ATL_TRY(config_node_files_empty(node_files, "next", err));
+    ATL_TRY(config_pki_create_ca(node_files, &config_pki_next, name, err));
+    ATL_TRY(config_node_files_read(node_files, config_pki_next.cert, &secrets.ca, err));
+    ATL_TRY(config_pki_request(node_files, &csr, err));
+    ATL_TRY(config_pki_sign(node_files, &config_pki_next, csr.data, &options->subject, &secrets.certificate,
+                            err));
+    ATL_TRY(config_secrets_authkey(&secrets.authkey, err));
+    ATL_TRY(append_random_key(CONFIG_SEAL_KEY_SIZE, &secrets.priv_key, err));
+    return write_next_secrets(node_files, &secrets, err);
 }
 
 enum atl_code config_secrets_read(const struct config_node_files *node_files, bool next,
@@ -129,16 +120,12 @@ enum atl_code config_secrets_read(const struct config_node_files *node_files, bo
 {
     const struct config_pki_authority *authority = next ? &config_pki_next : &config_pki_current;
     struct atl_error why = {0};
-    enum atl_code code = config_node_files_read(node_files, authority->cert, &ret_secrets->ca, err);
-    if (code == ATL_OK)
-        code = config_node_files_read(node_files, next ? "next/authkey" : "corosync/authkey",
-                                      &ret_secrets->authkey, err);
-    if (code == ATL_OK)
-        code = config_node_files_read(node_files, next ? "next/priv.key" : CONFIG_SEAL_FILE,
-                                      &ret_secrets->priv_key, err);
-    if (code != ATL_OK)
-        return code;
-    code = config_node_files_read(node_files, authority->key, &ret_secrets->ca_key, &why);
+    ATL_TRY(config_node_files_read(node_files, authority->cert, &ret_secrets->ca, err));
+    ATL_TRY(config_node_files_read(node_files, next ? "next/authkey" : "corosync/authkey",
+                                   &ret_secrets->authkey, err));
+    ATL_TRY(config_node_files_read(node_files, next ? "next/priv.key" : CONFIG_SEAL_FILE,
+                                   &ret_secrets->priv_key, err));
+    enum atl_code code = config_node_files_read(node_files, authority->key, &ret_secrets->ca_key, &why);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", why.text);
 }
 
@@ -184,14 +171,13 @@ static void build_key_list(const struct config_secrets *now, const struct config
 static enum atl_code activate_secrets(const struct config_node_files *node_files,
                                       const struct config_secrets *next, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_write(node_files, "etcd/node.pem", &next->certificate, err);
-    if (code == ATL_OK)
-        code = config_node_files_write(node_files, "corosync/authkey", &next->authkey, err);
-    if (code == ATL_OK && next->ca_key.length > 0)
-        code = config_node_files_write(node_files, config_pki_current.key, &next->ca_key, err);
-    if (code == ATL_OK && next->ca_key.length == 0)
+    ATL_TRY(config_node_files_write(node_files, "etcd/node.pem", &next->certificate, err));
+    ATL_TRY(config_node_files_write(node_files, "corosync/authkey", &next->authkey, err));
+    if (next->ca_key.length > 0)
+        ATL_TRY(config_node_files_write(node_files, config_pki_current.key, &next->ca_key, err));
+    if (next->ca_key.length == 0)
         config_node_files_remove(node_files, config_pki_current.key); /* the old CA key is obsolete */
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code finish_generation(const struct config_node_files *node_files, struct atl_error *err)
@@ -199,8 +185,8 @@ static enum atl_code finish_generation(const struct config_node_files *node_file
     uint64_t generation = 0;
     if (!read_number(node_files, NEXT_GENERATION, &generation))
         return atl_fail(err, ATL_E_ABSENT, NULL, "the next generation of secrets is missing");
-    enum atl_code code = config_secrets_set_generation(node_files, generation, err);
-    return code == ATL_OK ? config_node_files_empty(node_files, "next", err) : code;
+    ATL_TRY(config_secrets_set_generation(node_files, generation, err));
+    return config_node_files_empty(node_files, "next", err);
 }
 
 enum atl_code config_secrets_apply(const struct config_node_files *node_files,
@@ -212,18 +198,14 @@ enum atl_code config_secrets_apply(const struct config_node_files *node_files,
     struct atl_buf keys ATL_BUF_AT_EXIT = {0};
     atl_assert(phase > CONFIG_ROTATION_DONE);
     atl_assert(phase < CONFIG_ROTATION_PHASES);
-    enum atl_code code = config_secrets_read(node_files, false, &now, err);
-    if (code == ATL_OK)
-        code = config_secrets_read(node_files, true, &next, err);
-    if (code == ATL_OK)
-        code = config_node_files_read(node_files, "next/node.pem", &next.certificate, err);
-    if (code == ATL_OK && next.priv_key.length != CONFIG_SEAL_KEY_SIZE)
-        code = atl_fail(err, ATL_E_INVALID, NULL, "next/priv.key is not a valid key");
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_secrets_read(node_files, false, &now, err));
+    ATL_TRY(config_secrets_read(node_files, true, &next, err));
+    ATL_TRY(config_node_files_read(node_files, "next/node.pem", &next.certificate, err));
+    if (next.priv_key.length != CONFIG_SEAL_KEY_SIZE)
+        return atl_fail(err, ATL_E_INVALID, NULL, "next/priv.key is not a valid key");
     build_ca_bundle(&now, &next, phase, &ca);
     build_key_list(&now, &next, phase, &keys);
-    code = config_node_files_write(node_files, config_pki_current.cert, &ca, err);
+    enum atl_code code = config_node_files_write(node_files, config_pki_current.cert, &ca, err);
     if (code == ATL_OK)
         code = config_node_files_write(node_files, CONFIG_SEAL_FILE, &keys, err);
     explicit_bzero(keys.data, keys.capacity);

@@ -34,8 +34,8 @@ static enum atl_code create_folders(const struct join_op *join_op, struct atl_er
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", current->dir, strerror(errno));
     /* first, so that `serve` ignores the folder */
     config_node_files_remove(&join_op->next, CONFIG_WITNESS_CONF);
-    enum atl_code code = config_node_files_empty(current, "next", err); /* clean up earlier attempts */
-    return code == ATL_OK ? config_node_files_empty(&join_op->next, "etcd", err) : code;
+    ATL_TRY(config_node_files_empty(current, "next", err)); /* clean up earlier attempts */
+    return config_node_files_empty(&join_op->next, "etcd", err);
 }
 
 /* --- requests --- */
@@ -114,18 +114,13 @@ static enum atl_code write_yml(const struct join_op *join_op, struct json_object
 static enum atl_code save_files(struct join_op *join_op, struct json_object *data, struct atl_error *err)
 {
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
-    enum atl_code code = parse_conf(join_op, data, err);
-    if (code == ATL_OK)
-        code = write_text(join_op, data, "ca", "etcd/ca.pem", err);
-    if (code == ATL_OK)
-        code = write_text(join_op, data, "certificate", "etcd/node.pem", err);
-    if (code == ATL_OK)
-        code = write_yml(join_op, data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(parse_conf(join_op, data, err));
+    ATL_TRY(write_text(join_op, data, "ca", "etcd/ca.pem", err));
+    ATL_TRY(write_text(join_op, data, "certificate", "etcd/node.pem", err));
+    ATL_TRY(write_yml(join_op, data, err));
     config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_FILES);
     config_witness_conf_write(&join_op->conf, &text);
-    code = config_node_files_write(&join_op->next, CONFIG_WITNESS_CONF, &text, err);
+    enum atl_code code = config_node_files_write(&join_op->next, CONFIG_WITNESS_CONF, &text, err);
     config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_COMPLETE);
     return code;
 }
@@ -221,8 +216,8 @@ static bool can_resume(struct join_op *join_op)
 
 static enum atl_code start_join(struct join_op *join_op, struct atl_error *err)
 {
-    enum atl_code code = obtain_cluster_files(join_op, err);
-    return code == ATL_OK ? wait_for_vote(join_op, err) : code;
+    ATL_TRY(obtain_cluster_files(join_op, err));
+    return wait_for_vote(join_op, err);
 }
 
 enum atl_code config_witness_join(const struct config_witness_options *options, const char *token_text,

@@ -140,11 +140,8 @@ static enum atl_code sign_certificate(struct sync_op *sync_op, const struct conf
     struct atl_buf cert ATL_BUF_AT_EXIT = {0};
     struct atl_buf ca ATL_BUF_AT_EXIT = {0};
     const struct config_pki_subject subject = {.node = CONFIG_WITNESS, .address = sync_op->address};
-    enum atl_code code = config_node_files_read(node_files, config_pki_current.cert, &ca, err);
-    if (code == ATL_OK)
-        code = config_pki_sign(node_files, &config_pki_current, sync_op->params->csr, &subject, &cert, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_node_files_read(node_files, config_pki_current.cert, &ca, err));
+    ATL_TRY(config_pki_sign(node_files, &config_pki_current, sync_op->params->csr, &subject, &cert, err));
     pb_cluster_sync_witness_reply_set_generation(reply, now->generation);
     pb_cluster_sync_witness_reply_set_phase(reply, now->phase == CONFIG_ROTATION_DONE ? CONFIG_ROTATION_DROP
                                                                                       : now->phase);
@@ -188,9 +185,7 @@ static enum atl_code sync_witness(struct sync_op *sync_op, struct atl_error *err
     bool writable = false;
     if (config_cluster_conf(cluster, sync_op->arena, &sync_op->conf, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_DENIED, NULL, "this node is not in a cluster, so it has no witness");
-    enum atl_code code = config_pki_key_hash(sync_op->params->csr, key, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_pki_key_hash(sync_op->params->csr, key, err));
     const Atoll__Cluster__V1__Witness *witness = config_witness_read(cluster, sync_op->arena);
     const Atoll__Cluster__V1__Joining *joining = read_joining(cluster, sync_op->arena);
     if (witness == NULL || !is_key(&witness->key, key)) {

@@ -190,8 +190,8 @@ static enum atl_code save_config(struct serve_op *serve_op, struct atl_error *er
 
 static enum atl_code wipe_data(const struct serve_op *serve_op, struct atl_error *err)
 {
-    enum atl_code code = config_node_files_empty(&serve_op->node_files, "etcd", err);
-    return code == ATL_OK ? config_node_files_empty(&serve_op->node_files, "qnetd", err) : code;
+    ATL_TRY(config_node_files_empty(&serve_op->node_files, "etcd", err));
+    return config_node_files_empty(&serve_op->node_files, "qnetd", err);
 }
 
 /* --- certificates --- */
@@ -282,11 +282,8 @@ static enum atl_code request_sync(struct serve_op *serve_op, struct json_object 
 {
     struct config_gateway gateway;
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
-    enum atl_code code = config_witness_gateway(&serve_op->conf, serve_op->turn++, &gateway, err);
-    if (code == ATL_OK)
-        code = config_pki_request(&serve_op->node_files, &csr, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_witness_gateway(&serve_op->conf, serve_op->turn++, &gateway, err));
+    ATL_TRY(config_pki_request(&serve_op->node_files, &csr, err));
     struct atl_peer *peer = atl_peer_new(gateway.endpoint, gateway.fingerprint);
     atl_peer_limit(peer, ANSWER_SECONDS);
     atl_peer_param(peer, "csr", csr.data);
@@ -294,7 +291,7 @@ static enum atl_code request_sync(struct serve_op *serve_op, struct json_object 
     add_number(peer, "phase", serve_op->conf.phase);
     if (config_pki_due(&serve_op->node_files, "etcd/node.pem", atl_clock_wall_seconds()))
         atl_peer_param(peer, "renew", "1");
-    code = atl_peer_post(peer, "/cluster/config/sync-witness", ret_data, err);
+    enum atl_code code = atl_peer_post(peer, "/cluster/config/sync-witness", ret_data, err);
     atl_peer_free(&peer);
     return code;
 }
@@ -303,9 +300,8 @@ static enum atl_code sync_with_nodes(struct serve_op *serve_op, struct atl_error
 {
     struct json_object *data = NULL;
     struct json_object *gone = NULL;
-    enum atl_code code = request_sync(serve_op, &data, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(request_sync(serve_op, &data, err));
+    enum atl_code code = ATL_OK;
     if (json_object_object_get_ex(data, "gone", &gone) && json_object_get_boolean(gone)) {
         code = leave_cluster(serve_op, err);
     } else {
@@ -323,10 +319,7 @@ static enum atl_code poll_etcd(struct serve_op *serve_op, struct atl_error *err)
     struct atl_buf endpoint ATL_BUF_AT_EXIT = {0};
     struct atl_grpc *channel = NULL;
     config_endpoint_write(serve_op->conf.address, CONFIG_ETCD_CLIENT_PORT, &endpoint);
-    enum atl_code code =
-        config_local_etcd_channel(&serve_op->node_files, endpoint.data, serve_op->loop, &channel, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_local_etcd_channel(&serve_op->node_files, endpoint.data, serve_op->loop, &channel, err));
     bool serves = config_local_etcd_state(channel, serve_op->loop) == CONFIG_ETCD_SERVING;
     atl_grpc_free(&channel);
     if (!serves) {
@@ -347,11 +340,11 @@ static enum atl_code poll_etcd(struct serve_op *serve_op, struct atl_error *err)
 
 static enum atl_code run_round(struct serve_op *serve_op, struct atl_error *err)
 {
-    enum atl_code code = install_next_if_ready(serve_op, err);
-    if (code == ATL_OK && !serve_op->has_conf)
-        code = load_config(serve_op, err);
-    if (code != ATL_OK || !serve_op->has_conf)
-        return code;
+    ATL_TRY(install_next_if_ready(serve_op, err));
+    if (!serve_op->has_conf)
+        ATL_TRY(load_config(serve_op, err));
+    if (!serve_op->has_conf)
+        return ATL_OK;
     ensure_running(&serve_op->etcd);
     ensure_running(&serve_op->qnetd);
     if (serve_op->is_restarting)
@@ -419,9 +412,7 @@ enum atl_code config_witness_serve(const struct config_witness_options *options,
                                 .etcd_yml = yml,
                                 .etcd_dir = etcd_dir,
                                 .qnetd_dir = qnetd_dir};
-    enum atl_code code = create_folders(&serve_op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(create_folders(&serve_op, err));
     const struct sigaction action = {.sa_handler = on_signal};
     (void)sigaction(SIGTERM, &action, NULL); /* cannot fail for a valid signal */
     (void)sigaction(SIGINT, &action, NULL);

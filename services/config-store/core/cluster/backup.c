@@ -18,13 +18,12 @@ bool config_backup_covers(const char *path)
 static enum atl_code copy_files(const struct config_tree *from, bool covered, struct config_tree *to,
                                 struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < from->count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < from->count; i++) {
         const struct config_file *file = from->files[i];
         if (config_backup_covers(file->path) == covered)
-            code = config_tree_load(to, file->path, file->bytes, file->size, file->number, err);
+            ATL_TRY(config_tree_load(to, file->path, file->bytes, file->size, file->number, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code config_backup_merge(const struct config_tree *saved, const struct config_tree *now,
@@ -32,8 +31,8 @@ enum atl_code config_backup_merge(const struct config_tree *saved, const struct 
 {
     config_tree_init(ret_tree, (saved->epoch > now->epoch ? saved->epoch : now->epoch) + 1);
     ret_tree->number = saved->number > now->number ? saved->number : now->number;
-    enum atl_code code = copy_files(saved, true, ret_tree, err);
-    return code == ATL_OK ? copy_files(now, false, ret_tree, err) : code;
+    ATL_TRY(copy_files(saved, true, ret_tree, err));
+    return copy_files(now, false, ret_tree, err);
 }
 
 /* Returns the next file from `at` on that a backup excludes, or NULL. */

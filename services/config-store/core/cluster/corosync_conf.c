@@ -154,9 +154,7 @@ enum atl_code config_corosync_read(const char *text, size_t size, struct atl_are
         length = strlen(line);
         while (length > 0 && strchr(" \t\r", line[length - 1]) != NULL)
             line[--length] = '\0';
-        enum atl_code code = parse_line(&reader, line, length);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(parse_line(&reader, line, length));
     }
     if (reader.depth > 0)
         return fail_at_line(&reader, "a } is missing");
@@ -259,10 +257,9 @@ static enum atl_code check_other(const struct config_corosync_node *other,
         return atl_fail(err, ATL_E_EXISTS, "node", "a node named '%s' is in the cluster", node->name);
     if (node->id != 0 && other->id == node->id)
         return atl_fail(err, ATL_E_EXISTS, "nodeid", "node id %u belongs to '%s'", node->id, other->name);
-    enum atl_code code = ATL_OK;
-    for (unsigned int link = 0; link < CONFIG_LINKS_MAX && code == ATL_OK; link++)
-        code = check_link(other, node, link, err);
-    return code;
+    for (unsigned int link = 0; link < CONFIG_LINKS_MAX; link++)
+        ATL_TRY(check_link(other, node, link, err));
+    return ATL_OK;
 }
 
 static enum atl_code check_new(const struct config_corosync *conf, const struct config_corosync_node *node,
@@ -273,10 +270,9 @@ static enum atl_code check_new(const struct config_corosync *conf, const struct 
                         CONFIG_NODES_MAX);
     if (node->links[0] == NULL)
         return atl_fail(err, ATL_E_INVALID, "link0", "link0 needs an address");
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < conf->count && code == ATL_OK; i++)
-        code = check_other(&conf->nodes[i], node, err);
-    return code;
+    for (size_t i = 0; i < conf->count; i++)
+        ATL_TRY(check_other(&conf->nodes[i], node, err));
+    return ATL_OK;
 }
 
 static uint32_t find_free_id(const struct config_corosync *conf)
@@ -299,9 +295,7 @@ static size_t count_voters(const struct config_corosync *conf)
 enum atl_code config_corosync_add(struct config_corosync *conf, const struct config_corosync_node *node,
                                   struct atl_error *err)
 {
-    enum atl_code code = check_new(conf, node, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_new(conf, node, err));
     struct config_corosync_node *added = &conf->nodes[conf->count];
     *added = *node;
     if (node->id == 0)

@@ -113,9 +113,8 @@ enum atl_code config_stranded_move(const struct config_stranded *guest, const ch
     if (text_equals(row->node, target))
         return atl_fail(err, ATL_E_INVALID, "target", "guest %u is already on node '%s'", guest->vmid,
                         target);
-    enum atl_code code = is_member(guest, row->node) ? check_idle(guest, row, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (is_member(guest, row->node))
+        ATL_TRY(check_idle(guest, row, err));
     const char *below_node = path + strlen("nodes/") + strlen(row->node);
     *ret_op = (struct config_op){
         .kind = CONFIG_RENAME, .path = path, .to = atl_arena_format(arena, "nodes/%s%s", target, below_node)};

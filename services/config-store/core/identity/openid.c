@@ -220,13 +220,10 @@ enum atl_code config_openid_read_account(const struct config_openid *login,
     struct config_openid_account account = {0};
     json_object *claims ATL_JSON_AT_EXIT =
         reply->claims != NULL ? atl_json_parse(reply->claims, strlen(reply->claims)) : NULL;
-    enum atl_code code = check_token(login, claims, server, err);
-    if (code == ATL_OK && reply->userinfo != NULL)
-        code = add_userinfo(claims, reply->userinfo, err);
-    if (code == ATL_OK)
-        code = read_user(login, claims, server->username_claim, &account.user, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_token(login, claims, server, err));
+    if (reply->userinfo != NULL)
+        ATL_TRY(add_userinfo(claims, reply->userinfo, err));
+    ATL_TRY(read_user(login, claims, server->username_claim, &account.user, err));
     account.email = config_sync_property("email", text_of(atl_json_get(claims, "email"), arena));
     account.firstname = config_sync_property("firstname", text_of(atl_json_get(claims, "given_name"), arena));
     account.lastname = config_sync_property("lastname", text_of(atl_json_get(claims, "family_name"), arena));

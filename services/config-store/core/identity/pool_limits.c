@@ -253,9 +253,7 @@ enum atl_code config_pools_check(const struct config_pools *pools, const struct 
         struct config_guest_usage growth = {.amounts = {0}};
         for (size_t k = 0; k < count; k++)
             add_growth(pools, pool, &changes[k], &growth);
-        enum atl_code code = check_growth(pools, pool, &growth, &grows, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(check_growth(pools, pool, &growth, &grows, err));
     }
     *ret_grows = grows;
     return ATL_OK;

@@ -312,11 +312,8 @@ enum atl_code config_realms_change(struct config_sections *realms, const char *n
     size_t index = index_of(realms, name);
     if (index == realms->count)
         return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", name);
-    enum atl_code code = check_request(realm_of(realms, index), table, request, err);
-    if (code == ATL_OK)
-        code = config_sections_change(realms, &realms->items[index], table, request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_request(realm_of(realms, index), table, request, err));
+    ATL_TRY(config_sections_change(realms, &realms->items[index], table, request, err));
     const Atoll__Access__V1__Realm *realm = realm_of(realms, index);
     for (size_t i = 0; i < realms->count && realm->settings->default_; i++)
         if (i != index)

@@ -227,11 +227,10 @@ static enum atl_code check_joined(struct atl_subject *caller, const struct atl_a
     for (size_t i = 0; i < after->group_count; i++)
         if (add_users(&joined, &after->groups[i], atl_acl_group(caller->acl, after->groups[i].id)))
             atl_list_append(&groups, after->groups[i].id, &arena);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < after->rule_count && code == ATL_OK; i++)
+    for (size_t i = 0; i < after->rule_count; i++)
         if (after->rules[i].kind == ATL_SUBJECT_GROUP && atl_list_has(&groups, after->rules[i].subject))
-            code = config_rights_check_rule(caller, &after->rules[i], err);
-    return code;
+            ATL_TRY(config_rights_check_rule(caller, &after->rules[i], err));
+    return ATL_OK;
 }
 
 enum atl_code config_rights_check_change(struct atl_subject *caller, const struct atl_acl *after,
@@ -256,10 +255,10 @@ enum atl_code config_rights_check_change(struct atl_subject *caller, const struc
                         "Permission check failed (/, Permissions.Modify): a change for %zu users on %zu "
                         "paths needs this privilege",
                         change.subjects.count, paths.list.count);
-    enum atl_code code = check_joined(caller, after, err);
-    for (size_t i = 0; i < change.subjects.count && code == ATL_OK; i++)
-        code = check_subject(caller, &change, change.subjects.items[i], &paths.list, err);
-    return code;
+    ATL_TRY(check_joined(caller, after, err));
+    for (size_t i = 0; i < change.subjects.count; i++)
+        ATL_TRY(check_subject(caller, &change, change.subjects.items[i], &paths.list, err));
+    return ATL_OK;
 }
 
 enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool, const char *member,

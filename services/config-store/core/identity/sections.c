@@ -79,9 +79,7 @@ enum atl_code config_sections_change(const struct config_sections *file, struct 
                                      struct atl_error *err)
 {
     struct atl_list replaced;
-    enum atl_code code = read_deletions(file, section, table, request, &replaced, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_deletions(file, section, table, request, &replaced, err));
     struct atl_param *given = NULL;
     struct atl_param *stored = NULL;
     size_t given_count = 0;

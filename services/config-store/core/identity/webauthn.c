@@ -165,10 +165,8 @@ enum atl_code config_webauthn_read(const struct config_ceremony *ceremony, const
     proof->attestation = atl_json_trimmed(response, "attestationObject", arena);
     proof->authenticator_data = atl_json_trimmed(response, "authenticatorData", arena);
     proof->signature = atl_json_trimmed(response, "signature", arena);
-    enum atl_code code = check_client_data(ceremony, proof->client_data,
-                                           factors != NULL ? "webauthn.get" : "webauthn.create", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_client_data(ceremony, proof->client_data,
+                              factors != NULL ? "webauthn.get" : "webauthn.create", err));
     if (factors != NULL && !add_stored_key(proof, atl_json_text(root, "id"), factors))
         return atl_fail(err, ATL_E_INVALID, "value", "comes from a key that is not registered");
     *ret_proof = proof;

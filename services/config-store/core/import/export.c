@@ -114,9 +114,8 @@ static enum atl_code export_factors(const struct config_tree *tree, struct confi
 enum atl_code config_export_files(const struct config_tree *tree, struct config_source *files,
                                   struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < tree->count && code == ATL_OK; i++)
+    for (size_t i = 0; i < tree->count; i++)
         if (is_exported(tree->files[i]->path))
-            code = export_file(tree, tree->files[i], files, err);
-    return code == ATL_OK ? export_factors(tree, files, err) : code;
+            ATL_TRY(export_file(tree, tree->files[i], files, err));
+    return export_factors(tree, files, err);
 }

@@ -64,9 +64,7 @@ static enum atl_code choose_top(const struct config_source *source, const char *
 enum atl_code config_source_find_top(struct config_source *source, struct atl_error *err)
 {
     const char *top = "";
-    const enum atl_code code = choose_top(source, &top, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(choose_top(source, &top, err));
     const struct config_map all = source->files;
     struct atl_list paths = {0};
     for (size_t i = 0; i < all.count; i++)

@@ -100,10 +100,7 @@ enum atl_code config_servers_create(struct config_servers *servers,
     if (servers->count >= CONFIG_SERVERS_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "there are already %d metric servers; remove one first",
                         CONFIG_SERVERS_MAX);
-    enum atl_code code =
-        check_settings(request->type, &atl_msg_metrics_v1_CreateServerRequest, &request->base, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_settings(request->type, &atl_msg_metrics_v1_CreateServerRequest, &request->base, err));
     Atoll__Metrics__V1__Server *server = pb_metrics_server_new(servers->arena);
     server->id = request->id;
     server->type = request->type;
@@ -138,13 +135,9 @@ enum atl_code config_servers_update(struct config_servers *servers,
                                     struct atl_error *err)
 {
     Atoll__Metrics__V1__Server *server = NULL;
-    enum atl_code code = config_servers_find(servers, request->id, &server, err);
-    if (code == ATL_OK)
-        code = check_settings(server->type, &atl_msg_metrics_v1_UpdateServerRequest, &request->base, err);
-    if (code == ATL_OK)
-        code = delete_settings(server, request, servers->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_servers_find(servers, request->id, &server, err));
+    ATL_TRY(check_settings(server->type, &atl_msg_metrics_v1_UpdateServerRequest, &request->base, err));
+    ATL_TRY(delete_settings(server, request, servers->arena, err));
     if (request->server != NULL)
         server->server = request->server;
     if (request->has_port)

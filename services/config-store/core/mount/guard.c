@@ -76,11 +76,10 @@ static enum atl_code check_corosync(const struct config_tree *tree, const struct
     struct config_corosync new;
     if (file == NULL || op->kind != CONFIG_PUT || op->size == 0)
         return atl_fail(err, ATL_E_DENIED, "path", "only 'atoll cluster' creates or removes corosync.conf");
-    enum atl_code code = config_corosync_read(
-        memcpy(atl_arena_alloc(arena, op->size + 1), op->bytes, op->size), op->size, arena, &new, err);
-    if (code != ATL_OK ||
-        config_corosync_read((const char *)file->bytes, file->size, arena, &old, NULL) != ATL_OK)
-        return code;
+    ATL_TRY(config_corosync_read(memcpy(atl_arena_alloc(arena, op->size + 1), op->bytes, op->size), op->size,
+                                 arena, &new, err));
+    if (config_corosync_read((const char *)file->bytes, file->size, arena, &old, NULL) != ATL_OK)
+        return ATL_OK;
     size_t kept = 0;
     for (size_t i = 0; i < old.count; i++)
         kept += config_corosync_find(&new, old.nodes[i].name) != NULL;
@@ -153,18 +152,17 @@ static enum atl_code check_waiting(const struct config_tree *tree, const struct 
 enum atl_code config_mount_guard(const struct config_stranded *cluster, int64_t now_ms,
                                  struct config_txn *txn, struct atl_arena *arena, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < txn->op_count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < txn->op_count; i++) {
         const struct config_op *op = &txn->ops[i];
         const struct config_guest_path guest = config_guest_path(op->path);
         if (op->kind == CONFIG_RENAME)
             return atl_fail(err, ATL_E_DENIED, "kind", "config-fs must move a file with a delete and a put");
         if (strcmp(op->path, "corosync.conf") == 0)
-            code = check_corosync(cluster->tree, op, arena, err);
+            ATL_TRY(check_corosync(cluster->tree, op, arena, err));
         else if (op->kind == CONFIG_DELETE && guest.type != CONFIG_NO_GUEST)
-            code = check_leaving(*cluster, &guest, now_ms, txn, arena, err);
+            ATL_TRY(check_leaving(*cluster, &guest, now_ms, txn, arena, err));
         else
-            code = check_waiting(cluster->tree, op, arena, err);
+            ATL_TRY(check_waiting(cluster->tree, op, arena, err));
     }
-    return code;
+    return ATL_OK;
 }

@@ -75,9 +75,7 @@ enum atl_code config_datacenter_change(const char *text, size_t size,
 {
     char digest[ATL_DIGEST_SIZE];
     atl_digest(text, size, digest);
-    enum atl_code code = atl_digest_check(digest, params->digest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(digest, params->digest, err));
     struct atl_section *section = NULL;
     size_t count = 0;
     if (atl_guest_decode(table, text, size, arena, &section, &count, NULL) != ATL_OK)

@@ -86,12 +86,11 @@ enum atl_code config_ha_guard(const struct config_tree *tree, const struct confi
                               struct atl_error *err)
 {
     const struct guard_op guard_op = {.tree = tree, .arena = arena, .guarded = ret_guarded, .err = err};
-    enum atl_code code = ATL_OK;
     ret_guarded->compares = atl_arena_array(arena, struct config_compare, CONFIG_TXN_COMPARES_MAX);
     ret_guarded->count = txn->compare_count;
     if (txn->compare_count > 0)
         memcpy(ret_guarded->compares, txn->compares, txn->compare_count * sizeof *txn->compares);
-    for (size_t i = 0; i < txn->op_count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < txn->op_count; i++) {
         const struct config_op *op = &txn->ops[i];
         struct config_guest_path from = config_guest_path(op->path);
         struct config_guest_path to = config_guest_path(op->kind == CONFIG_RENAME ? op->to : op->path);
@@ -99,9 +98,9 @@ enum atl_code config_ha_guard(const struct config_tree *tree, const struct confi
             from.type != CONFIG_NO_GUEST ? find_resource(&guard_op, &from) : NULL;
         if (resource == NULL)
             continue;
-        code = guard_node(&guard_op, from.node, false);
-        if (code == ATL_OK && to.type != CONFIG_NO_GUEST && strcmp(from.node, to.node) != 0)
-            code = guard_node(&guard_op, to.node, may_run(resource));
+        ATL_TRY(guard_node(&guard_op, from.node, false));
+        if (to.type != CONFIG_NO_GUEST && strcmp(from.node, to.node) != 0)
+            ATL_TRY(guard_node(&guard_op, to.node, may_run(resource)));
     }
-    return code;
+    return ATL_OK;
 }

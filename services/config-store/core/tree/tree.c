@@ -215,9 +215,7 @@ static enum atl_code check_folders(const struct config_tree *tree, const char *p
 /* Checks that a file may be written at path. */
 static enum atl_code check_new(const struct config_tree *tree, const char *path, struct atl_error *err)
 {
-    enum atl_code code = config_path_check(path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_path_check(path, err));
     struct config_guest_path guest = config_guest_path(path);
     const struct config_file *holder =
         guest.type != CONFIG_NO_GUEST ? config_tree_guest(tree, guest.vmid) : NULL;
@@ -253,9 +251,7 @@ static enum atl_code put_file(struct config_tree *tree, const struct config_op *
     if (op->size > file_bytes_max(op->path))
         return atl_fail(err, ATL_E_LIMIT, "content", "'%s' would have %zu bytes; a file may have %zu MiB",
                         op->path, op->size, file_bytes_max(op->path) >> 20);
-    enum atl_code code = check_new(tree, op->path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_new(tree, op->path, err));
     const struct config_file *old = find_file(tree, op->path);
     uint64_t before = old != NULL ? file_cost(old) : 0;
     if (tree->bytes - before + strlen(op->path) + op->size > tree->bytes_max)
@@ -286,9 +282,7 @@ static enum atl_code rename_file(struct config_tree *tree, const struct config_o
     if (find_file(tree, op->to) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "to", "'%s' already exists", op->to);
     record_change(batch, replace_file(tree, op->path, NULL), NULL, tree->number + 1);
-    enum atl_code code = check_new(tree, op->to, err); /* after the delete, so that a guest can move */
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_new(tree, op->to, err)); /* after the delete, so that a guest can move */
     struct config_file *file = file_new(op->to, old->bytes, old->size, tree->number + 1);
     record_change(batch, replace_file(tree, op->to, file), file, tree->number + 1);
     return ATL_OK;
@@ -405,10 +399,9 @@ enum atl_code config_tree_load(struct config_tree *tree, const char *path, const
         return atl_fail(err, ATL_E_LIMIT, "content", "'%s' is too large for the tree", path);
     if (find_file(tree, path) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "path", "duplicate path '%s'", path);
-    enum atl_code code = check_new(tree, path, err);
-    if (code == ATL_OK)
-        (void)replace_file(tree, path, file_new(path, bytes, size, number)); /* there was no previous file */
-    return code;
+    ATL_TRY(check_new(tree, path, err));
+    (void)replace_file(tree, path, file_new(path, bytes, size, number)); /* there was no previous file */
+    return ATL_OK;
 }
 
 void config_tree_replay(struct config_tree *tree, const struct config_replayed *replayed,

@@ -37,11 +37,8 @@ static enum atl_code find_user(struct config_ldap *ldap, const char **ret_dn, st
         .on_entry = on_match,
         .user = &matches};
     ber_memfree(escaped.bv_val);
-    enum atl_code code = config_ldap_bind_reader(ldap, err);
-    if (code == ATL_OK)
-        code = config_ldap_search(ldap, &search, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_ldap_bind_reader(ldap, err));
+    ATL_TRY(config_ldap_search(ldap, &search, err));
     if (matches.count != 1 || matches.dn[0] == '\0')
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the directory has %zu entries with this name",
                         matches.count);
@@ -69,9 +66,8 @@ static enum atl_code log_in(struct config_ldap *ldap, struct atl_error *err)
         if (result != LDAP_INVALID_DN_SYNTAX) /* a proxy in front of the domain may accept only DNs */
             return check_bind(ldap, result, err);
     }
-    enum atl_code code = find_user(ldap, &name, err);
-    return code == ATL_OK ? check_bind(ldap, config_ldap_bind(ldap, name, job->request->password), err)
-                          : code;
+    ATL_TRY(find_user(ldap, &name, err));
+    return check_bind(ldap, config_ldap_bind(ldap, name, job->request->password), err);
 }
 
 enum atl_code config_ldap_login(const struct config_auth_job *job, struct atl_error *err)

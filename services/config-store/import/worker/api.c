@@ -42,9 +42,9 @@ enum atl_code config_worker_get_source(void *user, const char *path, json_object
 {
     struct config_worker *worker = user;
     struct atl_error error = {0};
-    const enum atl_code code = config_worker_go_on(worker, err);
-    if (code != ATL_OK || atl_peer_call(worker->source.peer, "GET", path, ret_data, &error) == ATL_OK)
-        return code;
+    ATL_TRY(config_worker_go_on(worker, err));
+    if (atl_peer_call(worker->source.peer, "GET", path, ret_data, &error) == ATL_OK)
+        return ATL_OK;
     return atl_fail(err, error.code, NULL, "cannot read %s: %s", path, error.text);
 }
 
@@ -60,9 +60,7 @@ static enum atl_code renew_assertion(struct config_worker *worker, struct atl_er
     const ProtobufCMessage *output = NULL;
     if (worker->assertion_expires - atl_clock_wall_seconds() > RENEW_BEFORE_S)
         return ATL_OK;
-    const enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
     const Atoll__Store__V1__AuthenticateReply *reply = (const void *)output;
     worker->assertion.data =
         atl_arena_alloc(&worker->arena, protobuf_c_message_get_packed_size(&reply->assertion->base));
@@ -123,9 +121,7 @@ static enum atl_code call_here(struct config_worker *worker, struct config_call 
         count++;
     if (atl_params_decode(answer.rpc->input, call.params, count, &arena, &input, errors) != ATL_OK)
         return fail_parameter(errors, err);
-    const enum atl_code code = renew_assertion(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(renew_assertion(worker, err));
     const char *node = find_param(call, "node");
     const struct atl_call_options options = {.assertion = worker->assertion.data,
                                              .assertion_size = worker->assertion.len,
@@ -170,12 +166,10 @@ static enum atl_code poll_task(struct followed_task *task, struct atl_error *err
     ATL_JSON_AT_EXIT json_object *status = NULL;
     ATL_JSON_AT_EXIT json_object *lines = NULL;
     ATL_FREE_AT_EXIT char *start = atl_format("%" PRId64, task->lines);
-    const enum atl_code code = config_side_call(
+    ATL_TRY(config_side_call(
         task->side,
         CONFIG_CALL(ATL_GET, "/nodes/{node}/tasks/{upid}/status", {"node", task->node}, {"upid", task->upid}),
-        &status, err);
-    if (code != ATL_OK)
-        return code;
+        &status, err));
     (void)config_side_call(task->side,
                            CONFIG_CALL(ATL_GET, "/nodes/{node}/tasks/{upid}/log", {"node", task->node},
                                        {"upid", task->upid}, {"start", start}, {"limit", "1000"}),

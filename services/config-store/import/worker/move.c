@@ -50,9 +50,9 @@ static enum atl_code start_guest(const struct move_op *op, const struct config_s
 {
     const char *node = side->peer != NULL ? op->move->source_node : op->move->node;
     bool runs = false;
-    const enum atl_code code = check_running(op, side, &runs, err);
-    if (code != ATL_OK || runs || !op->note.running)
-        return code;
+    ATL_TRY(check_running(op, side, &runs, err));
+    if (runs || !op->note.running)
+        return ATL_OK;
     return config_side_run(
         side, CONFIG_CALL(ATL_POST, path_of(op, "/status/start"), {"node", node}, {"vmid", op->move->vmid}),
         err);
@@ -92,10 +92,9 @@ static const char *command_of(const struct move_op *op)
 static enum atl_code check_locked(const struct move_op *op, bool *ret_is_locked, struct atl_error *err)
 {
     ATL_JSON_AT_EXIT json_object *status = NULL;
-    const enum atl_code code = read_status(op, &op->worker->source, &status, err);
-    if (code == ATL_OK)
-        *ret_is_locked = strcmp(atl_json_text(status, "lock"), "migrate") == 0;
-    return code;
+    ATL_TRY(read_status(op, &op->worker->source, &status, err));
+    *ret_is_locked = strcmp(atl_json_text(status, "lock"), "migrate") == 0;
+    return ATL_OK;
 }
 
 static enum atl_code wait_for_lock(const struct move_op *op, struct atl_error *err)
@@ -106,11 +105,10 @@ static enum atl_code wait_for_lock(const struct move_op *op, struct atl_error *e
     atl_task_log(op->worker->task, "waiting up to %" PRIu32 " s for that lock", timeout_s);
     for (bool has_time = true;; has_time = atl_wait_pause(&wait)) {
         bool is_locked = false;
-        enum atl_code code = config_worker_go_on(op->worker, err);
-        if (code == ATL_OK)
-            code = check_locked(op, &is_locked, err);
-        if (code != ATL_OK || is_locked)
-            return code;
+        ATL_TRY(config_worker_go_on(op->worker, err));
+        ATL_TRY(check_locked(op, &is_locked, err));
+        if (is_locked)
+            return ATL_OK;
         if (!has_time)
             return atl_fail(err, ATL_E_DEADLINE, NULL,
                             "nobody has locked it on the source; lock it while the move waits, or give "
@@ -122,14 +120,11 @@ static enum atl_code lock_source(struct move_op *op, struct atl_error *err)
 {
     struct atl_error error = {0};
     pb_import_move_note_set_locked(&op->note, true);
-    enum atl_code code = store_note(op, true, err);
-    if (code == ATL_OK)
-        code = config_side_call(&op->worker->source,
-                                SOURCE_CALL(op, ATL_PUT, "/config", {"onboot", op->note.onboot ? "0" : NULL},
-                                            {"protection", "1"}),
-                                NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(store_note(op, true, err));
+    ATL_TRY(config_side_call(
+        &op->worker->source,
+        SOURCE_CALL(op, ATL_PUT, "/config", {"onboot", op->note.onboot ? "0" : NULL}, {"protection", "1"}),
+        NULL, err));
     /* Atoll reserves the first lock of a container for its tasks. Proxmox VE may reserve both for root@pam.
      */
     if (set_on_source(op, "lock", "migrate", &error) == ATL_OK ||
@@ -155,15 +150,13 @@ static enum atl_code unlock_source(struct move_op *op, struct atl_error *err)
     ATL_JSON_AT_EXIT json_object *status = NULL;
     if (!op->note.locked)
         return ATL_OK;
-    enum atl_code code = read_status(op, &op->worker->source, &status, err);
-    if (code == ATL_OK && atl_json_get(status, "lock") != NULL)
-        code = remove_lock(op, err);
-    if (code == ATL_OK && op->note.onboot)
-        code = set_on_source(op, "onboot", "1", err);
-    if (code == ATL_OK && !op->note.protection)
-        code = set_on_source(op, "delete", "protection", err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_status(op, &op->worker->source, &status, err));
+    if (atl_json_get(status, "lock") != NULL)
+        ATL_TRY(remove_lock(op, err));
+    if (op->note.onboot)
+        ATL_TRY(set_on_source(op, "onboot", "1", err));
+    if (!op->note.protection)
+        ATL_TRY(set_on_source(op, "delete", "protection", err));
     op->note.locked = false;
     return store_note(op, true, err);
 }
@@ -194,50 +187,43 @@ static enum atl_code back_up(struct move_op *op, const char *what, struct atl_er
     struct config_worker *worker = op->worker;
     const char *before = NULL;
     atl_task_log(worker->task, "copying %s of guest %s", what, op->move->vmid);
-    enum atl_code code = config_transfer_find(worker, op->move->vmid, &before, err);
-    if (code == ATL_OK)
-        code = config_side_run(&worker->source,
-                               CONFIG_CALL(ATL_POST, "/nodes/{node}/vzdump", {"node", op->move->source_node},
-                                           {"vmid", op->move->vmid}, {"storage", ATL_IMPORT_STORAGE},
-                                           {"mode", "snapshot"}, {"remove", "0"}, {"stdexcludes", "0"}),
-                               err);
-    if (code == ATL_OK)
-        code = config_transfer_find(worker, op->move->vmid, &op->archive, err);
-    if (code == ATL_OK && (op->archive == NULL || atl_text_is(before, op->archive)))
+    ATL_TRY(config_transfer_find(worker, op->move->vmid, &before, err));
+    ATL_TRY(config_side_run(&worker->source,
+                            CONFIG_CALL(ATL_POST, "/nodes/{node}/vzdump", {"node", op->move->source_node},
+                                        {"vmid", op->move->vmid}, {"storage", ATL_IMPORT_STORAGE},
+                                        {"mode", "snapshot"}, {"remove", "0"}, {"stdexcludes", "0"}),
+                            err));
+    ATL_TRY(config_transfer_find(worker, op->move->vmid, &op->archive, err));
+    if (op->archive == NULL || atl_text_is(before, op->archive))
         return atl_fail(err, ATL_E_STATE, NULL, "the source has made no new backup");
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code check_stopped(const struct move_op *op, struct atl_error *err)
 {
     bool runs = false;
-    const enum atl_code code = check_running(op, &op->worker->source, &runs, err);
-    return code == ATL_OK && runs
-               ? atl_fail(err, ATL_E_STATE, NULL, "somebody has started the guest on the source")
-               : code;
+    ATL_TRY(check_running(op, &op->worker->source, &runs, err));
+    return runs ? atl_fail(err, ATL_E_STATE, NULL, "somebody has started the guest on the source") : ATL_OK;
 }
 
 static enum atl_code leave_source(struct move_op *op, bool runs, struct atl_error *err)
 {
     const bool is_copied = op->move->way == CONFIG_BY_BACKUP;
     bool has_left = false; /* in an interrupted move; the token may be unable to set that lock again */
-    enum atl_code code = !is_copied && !runs && op->note.locked ? check_locked(op, &has_left, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (!is_copied && !runs && op->note.locked)
+        ATL_TRY(check_locked(op, &has_left, err));
     if (has_left)
         return check_stopped(op, err);
-    code = unlock_source(op, err);
-    if (code == ATL_OK && is_copied && runs)
-        code = back_up(op, "the disks", err);
-    if (code == ATL_OK && runs)
-        code = stop_source(op, err);
-    if (code == ATL_OK && is_copied)
-        code = back_up(op, runs ? "the last changes" : "the disks", err);
-    if (code == ATL_OK)
-        code = config_worker_go_on(op->worker, err);
-    if (code == ATL_OK)
-        code = lock_source(op, err);
-    return code == ATL_OK ? check_stopped(op, err) : code;
+    ATL_TRY(unlock_source(op, err));
+    if (is_copied && runs)
+        ATL_TRY(back_up(op, "the disks", err));
+    if (runs)
+        ATL_TRY(stop_source(op, err));
+    if (is_copied)
+        ATL_TRY(back_up(op, runs ? "the last changes" : "the disks", err));
+    ATL_TRY(config_worker_go_on(op->worker, err));
+    ATL_TRY(lock_source(op, err));
+    return check_stopped(op, err);
 }
 
 /* --- this cluster --- */
@@ -288,9 +274,9 @@ static bool is_uncertain(enum atl_code code)
 static enum atl_code remove_guest(const struct move_op *op, struct atl_error *err)
 {
     bool runs = false;
-    const enum atl_code code = check_running(op, &op->worker->here, &runs, err);
-    if (code != ATL_OK || runs)
-        return code != ATL_OK ? code : atl_fail(err, ATL_E_STATE, NULL, "it runs here");
+    ATL_TRY(check_running(op, &op->worker->here, &runs, err));
+    if (runs)
+        return atl_fail(err, ATL_E_STATE, NULL, "it runs here");
     if (op->move->way == CONFIG_BY_BACKUP)
         return config_side_run(
             &op->worker->here,
@@ -343,10 +329,10 @@ static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_e
     const char *text =
         config_remote_guest(&remote, atl_arena_format(&worker->arena, "/nodes/%s/%s/%s", move->source_node,
                                                       move->kind, move->vmid));
-    const enum atl_code code =
-        remote.code == ATL_OK ? check_running(op, &worker->source, ret_runs, err) : remote.code;
-    if (code != ATL_OK)
-        return code;
+    if (remote.code == ATL_OK)
+        ATL_TRY(check_running(op, &worker->source, ret_runs, err));
+    else
+        ATL_TRY(remote.code);
     if (strcmp(text, move->source_text) != 0)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "its settings have changed on the source; run the import again");
@@ -364,10 +350,8 @@ static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_e
 static enum atl_code run_move(struct move_op *op, struct atl_error *err)
 {
     bool runs = false;
-    enum atl_code code = begin_move(op, &runs, err);
-    if (code != ATL_OK)
-        return code;
-    code = leave_source(op, runs, err);
+    ATL_TRY(begin_move(op, &runs, err));
+    enum atl_code code = leave_source(op, runs, err);
     if (code != ATL_OK) {
         undo_move(op, false);
         return code;
@@ -394,16 +378,15 @@ enum atl_code config_worker_move(struct config_worker *worker, const struct conf
                          .move = move,
                          .note = move->note != NULL ? *move->note : pb_import_move_note(),
                          .is_vm = strcmp(move->kind, "qemu") == 0};
-    enum atl_code code = move->way == CONFIG_ARRIVED ? check_stopped(&op, err) : run_move(&op, err);
-    if (code == ATL_OK && move->way == CONFIG_ARRIVED)
-        code = start_guest(&op, &worker->here, err);
-    if (code != ATL_OK)
-        return code;
+    if (move->way == CONFIG_ARRIVED)
+        ATL_TRY(check_stopped(&op, err));
+    else
+        ATL_TRY(run_move(&op, err));
+    if (move->way == CONFIG_ARRIVED)
+        ATL_TRY(start_guest(&op, &worker->here, err));
     if (move->store != NULL)
         config_transfer_forget(worker, move->vmid);
-    code = store_note(&op, false, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(store_note(&op, false, err));
     atl_task_log(worker->task, "guest %s is on node '%s'; the source keeps a stopped guest as the way back",
                  move->vmid, move->node);
     return ATL_OK;

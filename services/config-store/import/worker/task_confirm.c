@@ -26,24 +26,17 @@ static enum atl_code enable_network(struct config_worker *worker, const Atoll__I
 
 static enum atl_code end_wait(struct config_worker *worker, bool is_confirmed, struct atl_error *err)
 {
-    enum atl_code code = config_worker_lock(worker, err);
-    if (code == ATL_OK)
-        code = config_worker_load_tree(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_worker_lock(worker, err));
+    ATL_TRY(config_worker_load_tree(worker, err));
     const struct config_holds holds = config_holds_read(&worker->tree, &worker->arena);
     const Atoll__Import__V1__Status status = config_holds_count(&holds);
     if (is_confirmed)
-        code = enable_network(worker, &status, err);
-    if (code == ATL_OK && is_confirmed)
-        code = config_worker_load_tree(worker, err);
-    if (code == ATL_OK)
-        code = (is_confirmed ? config_import_release : config_import_cancel)(&worker->tree, &worker->changes,
-                                                                             err);
-    if (code == ATL_OK)
-        code = config_worker_store_changes(worker, err);
-    if (code != ATL_OK)
-        return code;
+        ATL_TRY(enable_network(worker, &status, err));
+    if (is_confirmed)
+        ATL_TRY(config_worker_load_tree(worker, err));
+    ATL_TRY(
+        (is_confirmed ? config_import_release : config_import_cancel)(&worker->tree, &worker->changes, err));
+    ATL_TRY(config_worker_store_changes(worker, err));
     if (worker->changes.count == 0)
         atl_task_log(worker->task, "no import waits");
     else

@@ -49,18 +49,13 @@ enum atl_code config_worker_export(struct config_worker *worker, struct atl_erro
 {
     struct config_source files = {.arena = &worker->arena};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    enum atl_code code = config_worker_load_tree(worker, err);
-    if (code == ATL_OK) /* only in the worker's copy */
-        code = config_import_release(&worker->tree, &worker->changes, err);
-    if (code == ATL_OK)
-        code = config_export_files(&worker->tree, &files, err);
-    if (code == ATL_OK)
-        code = pack_files(&files.files, &bytes, err);
-    if (code == ATL_OK)
-        code =
-            atl_fs_replace(atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_EXPORT, worker->work->folder),
-                           bytes.data, bytes.length, NULL, err);
-    if (code == ATL_OK)
-        atl_task_log(worker->task, "files exported: %zu; they hold passwords and keys", files.files.count);
-    return code;
+    ATL_TRY(config_worker_load_tree(worker, err));
+    /* only in the worker's copy */
+    ATL_TRY(config_import_release(&worker->tree, &worker->changes, err));
+    ATL_TRY(config_export_files(&worker->tree, &files, err));
+    ATL_TRY(pack_files(&files.files, &bytes, err));
+    ATL_TRY(atl_fs_replace(atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_EXPORT, worker->work->folder),
+                           bytes.data, bytes.length, NULL, err));
+    atl_task_log(worker->task, "files exported: %zu; they hold passwords and keys", files.files.count);
+    return ATL_OK;
 }

@@ -27,9 +27,8 @@ static enum atl_code read_upload(struct config_worker *worker, struct config_sou
                                  struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    const enum atl_code code = atl_fs_read(upload_path(worker), CONFIG_SOURCE_BYTES_MAX, NULL, &bytes, err);
-    return code == ATL_OK ? config_source_unpack(bytes.data, bytes.length, worker->work->folder, source, err)
-                          : code;
+    ATL_TRY(atl_fs_read(upload_path(worker), CONFIG_SOURCE_BYTES_MAX, NULL, &bytes, err));
+    return config_source_unpack(bytes.data, bytes.length, worker->work->folder, source, err);
 }
 
 /* Also accepts the address of the web page. Returns NULL for other text. */
@@ -179,9 +178,7 @@ static enum atl_code check_firewall(struct config_worker *worker, struct config_
                 new_file(file->path, file->bytes, file->size, &worker->arena));
             bytes += file->size + strlen(file->path);
         }
-        const enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
         const Atoll__Firewall__V1__CheckFilesReply *reply = (const void *)output;
         for (size_t i = 0; i < reply->n_fault; i++)
             config_import_add_firewall_fault(import, reply->fault[i]->path, reply->fault[i]->line,
@@ -227,9 +224,7 @@ static enum atl_code carry_out(struct config_worker *worker, struct config_impor
     const char *error = config_import_first_error(import);
     if (error != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "nothing was imported: %s", error);
-    const enum atl_code code = config_worker_store_changes(worker, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_worker_store_changes(worker, err));
     atl_task_log(worker->task, "files stored: %zu", worker->changes.count);
     if (worker->source.peer != NULL)
         return move_guests(worker, import, err);
@@ -249,24 +244,21 @@ enum atl_code config_worker_import(struct config_worker *worker, struct atl_erro
                                         .node = atl_task_node(worker->task),
                                         .list = list_fact,
                                         .user = worker};
-    enum atl_code code = request->dry_run ? ATL_OK : config_worker_lock(worker, err);
-    if (code == ATL_OK)
-        code =
-            request->token != NULL ? read_cluster(worker, &source, err) : read_upload(worker, &source, err);
-    if (code == ATL_OK)
-        code = list_names(worker, CONFIG_CALL(ATL_GET, "/nodes", {0}), "node", &input.nodes, err);
-    if (code == ATL_OK)
-        code = config_worker_load_tree(worker, err);
-    if (code != ATL_OK)
-        return code;
+    if (!request->dry_run)
+        ATL_TRY(config_worker_lock(worker, err));
+    if (request->token != NULL)
+        ATL_TRY(read_cluster(worker, &source, err));
+    else
+        ATL_TRY(read_upload(worker, &source, err));
+    ATL_TRY(list_names(worker, CONFIG_CALL(ATL_GET, "/nodes", {0}), "node", &input.nodes, err));
+    ATL_TRY(config_worker_load_tree(worker, err));
     atl_list_sort(&input.nodes);
     atl_random_bytes_or_abort(input.random, sizeof input.random);
     atl_task_log(worker->task, "files read: %zu", source.files.count);
     struct config_import *import = config_import_plan(&input, &worker->arena);
     if (request->dry_run)
         config_import_check_volumes(import, false);
-    code = check_firewall(worker, import, &source, err);
-    if (code == ATL_OK)
-        code = write_report(worker, import, err);
-    return code != ATL_OK || request->dry_run ? code : carry_out(worker, import, err);
+    ATL_TRY(check_firewall(worker, import, &source, err));
+    ATL_TRY(write_report(worker, import, err));
+    return request->dry_run ? ATL_OK : carry_out(worker, import, err);
 }

@@ -36,17 +36,14 @@ static enum atl_code create_account(struct config_worker *worker, const char *st
                                     struct atl_error *err)
 {
     const char *path = atl_arena_format(&worker->arena, "/datastore/%s/" NAMESPACE, store);
-    enum atl_code code = config_side_call(&worker->here,
-                                          CONFIG_CALL(ATL_POST, "/access/users", {"userid", ACCOUNT},
-                                                      {"comment", "Carries the backups of an import"}),
-                                          NULL, err);
-    if (code == ATL_OK)
-        code = config_side_call(&worker->here,
-                                CONFIG_CALL(ATL_PUT, "/access/acl", {"path", path}, {"users", ACCOUNT},
-                                            {"roles", "PVEDatastoreAdmin"}),
-                                NULL, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_side_call(&worker->here,
+                             CONFIG_CALL(ATL_POST, "/access/users", {"userid", ACCOUNT},
+                                         {"comment", "Carries the backups of an import"}),
+                             NULL, err));
+    ATL_TRY(config_side_call(&worker->here,
+                             CONFIG_CALL(ATL_PUT, "/access/acl", {"path", path}, {"users", ACCOUNT},
+                                         {"roles", "PVEDatastoreAdmin"}),
+                             NULL, err));
     return config_side_call(&worker->here,
                             CONFIG_CALL(ATL_POST, "/access/users/{userid}/token/{tokenid}",
                                         {"userid", ACCOUNT}, {"tokenid", TOKEN}, {"privsep", "0"}),
@@ -62,14 +59,11 @@ enum atl_code config_transfer_open(struct config_worker *worker, const char *sto
     const char *address = worker->work->request->store_address;
     if (address == NULL)
         address = atl_arena_strdup(&worker->arena, atl_peer_own_address(worker->source.peer));
-    enum atl_code code = create_account(worker, store, &token, err);
-    if (code == ATL_OK)
-        code = config_side_call(&worker->here,
-                                CONFIG_CALL(ATL_GET, "/nodes/{node}/backup-stores/{store}",
-                                            {"node", atl_task_node(worker->task)}, {"store", store}),
-                                &server, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(create_account(worker, store, &token, err));
+    ATL_TRY(config_side_call(&worker->here,
+                             CONFIG_CALL(ATL_GET, "/nodes/{node}/backup-stores/{store}",
+                                         {"node", atl_task_node(worker->task)}, {"store", store}),
+                             &server, err));
     const struct config_call create = CONFIG_CALL(
         ATL_POST, "/storage", {"storage", ATL_IMPORT_STORAGE}, {"type", "pbs"}, {"content", "backup"},
         {"server", address}, {"port", json_object_get_string(atl_json_get(server, "port"))},

@@ -149,9 +149,7 @@ enum atl_code config_worker_store_changes(struct config_worker *worker, struct a
         txn.patient = at > 0;
         for (const size_t end = find_batch_end(batch, at); at < end; at++)
             add_change(worker, &batch->changes[at], &txn);
-        const enum atl_code code = config_worker_go_on(worker, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(config_worker_go_on(worker, err));
         if (config_worker_send(worker, &txn, &error) != ATL_OK)
             return atl_fail(err, error.code, NULL, "%s; run the task again to continue", error.text);
         atl_task_progress(worker->task, (double)at / (double)batch->count, "%zu of %zu files", at,

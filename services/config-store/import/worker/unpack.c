@@ -46,11 +46,10 @@ static enum atl_code read_members(struct archive *archive, struct config_source 
         if (result == ARCHIVE_EOF)
             return ATL_OK;
         /* A name that the locale cannot show is only a warning. */
-        const enum atl_code code = result == ARCHIVE_OK || result == ARCHIVE_WARN
-                                       ? read_member(archive, entry, source, err)
-                                       : fail_archive(archive, err);
-        if (code != ATL_OK)
-            return code;
+        if (result == ARCHIVE_OK || result == ARCHIVE_WARN)
+            ATL_TRY(read_member(archive, entry, source, err));
+        else
+            ATL_TRY(fail_archive(archive, err));
     }
     return atl_fail(err, ATL_E_LIMIT, "source", "the archive has more than %d members", HEADERS_MAX);
 }

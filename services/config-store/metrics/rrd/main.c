@@ -49,10 +49,13 @@ static enum atl_code run_query(bool graph, struct config_rrd_clock clock, char *
                                      .figures = words + 3};
     if (!config_history_kind(words[0], &query.kind) || query.timeframe == NULL)
         return fail_usage(err);
-    enum atl_code code = graph ? config_rrd_graph(&query, &out, err) : config_rrd_read(&query, &out, err);
-    if (code == ATL_OK && !atl_write_all(STDOUT_FILENO, out.data, out.length))
+    if (graph)
+        ATL_TRY(config_rrd_graph(&query, &out, err));
+    else
+        ATL_TRY(config_rrd_read(&query, &out, err));
+    if (!atl_write_all(STDOUT_FILENO, out.data, out.length))
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the result: %s", strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code run(int argc, char *const *argv, struct atl_error *err)

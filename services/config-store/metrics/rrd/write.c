@@ -71,9 +71,7 @@ static enum atl_code update_file(const char *file, const struct config_history_l
     if (access(file, F_OK) != 0) {
         if (!line->create)
             return ATL_OK;
-        enum atl_code code = create_file(file, line->kind, clock, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(create_file(file, line->kind, clock, err));
     }
     ATL_FREE_AT_EXIT char *update = atl_format("%" PRId64 "%s", clock.time_s, line->values);
     const char *words[] = {update};

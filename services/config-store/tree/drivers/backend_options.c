@@ -34,11 +34,9 @@ static enum atl_code parse_quota(const char *text, uint64_t *ret_bytes, struct a
 static enum atl_code choose_etcd(const struct config_backend_choice *choice,
                                  struct config_backend_chosen *chosen, struct atl_error *err)
 {
-    enum atl_code code = split_endpoints(choice->endpoints, chosen, err);
-    if (code == ATL_OK && choice->quota != NULL)
-        code = parse_quota(choice->quota, &chosen->options.quota_bytes, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(split_endpoints(choice->endpoints, chosen, err));
+    if (choice->quota != NULL)
+        ATL_TRY(parse_quota(choice->quota, &chosen->options.quota_bytes, err));
     bool pair = choice->cert_file != NULL && choice->key_file != NULL;
     if (choice->ca_file != NULL) {
         if (!pair)

@@ -299,9 +299,7 @@ static enum atl_code etcd_rekey(void *self, const char *path, struct atl_error *
 {
     struct config_etcd_backend *backend = self;
     struct config_seal seal;
-    enum atl_code code = config_seal_load(path, &seal, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(config_seal_load(path, &seal, err));
     backend->seal = seal;
     explicit_bzero(&seal, sizeof seal);
     if (backend->again != NULL && backend->broken) { /* the new key may decrypt the unreadable file */
@@ -315,10 +313,9 @@ static enum atl_code etcd_set_members(void *self, const char *const *endpoints, 
                                       struct atl_error *err)
 {
     struct config_etcd_backend *backend = self;
-    enum atl_code code = atl_grpc_set_endpoints(backend->channel, endpoints, count, err);
-    if (code == ATL_OK)
-        config_etcd_space_set_members(backend->space, endpoints, count);
-    return code;
+    ATL_TRY(atl_grpc_set_endpoints(backend->channel, endpoints, count, err));
+    config_etcd_space_set_members(backend->space, endpoints, count);
+    return ATL_OK;
 }
 
 static const char *etcd_why(const void *self)

@@ -178,10 +178,9 @@ static enum atl_code read_source(struct mover *mover, struct atl_error *err)
 {
     const struct config_backend_sink sink = {
         .user = mover, .revision = on_loaded_revision, .file = on_loaded_file, .request = on_loaded_request};
-    enum atl_code code = mover->options->driver->load(mover->options->backend, &sink, err);
-    if (code == ATL_OK)
-        digest_tree(mover);
-    return code;
+    ATL_TRY(mover->options->driver->load(mover->options->backend, &sink, err));
+    digest_tree(mover);
+    return ATL_OK;
 }
 
 /* --- the steps ---------------------------------------------------------------------------------------- */
@@ -257,8 +256,7 @@ static void add_file(struct mover *mover, struct config_etcd_txn *txn, const str
 
 static enum atl_code load_files(struct mover *mover, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < mover->tree.count && code == ATL_OK;) {
+    for (size_t i = 0; i < mover->tree.count;) {
         struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
         struct config_etcd_txn txn;
         config_etcd_txn_init(&txn, &arena);
@@ -269,24 +267,23 @@ static enum atl_code load_files(struct mover *mover, struct atl_error *err)
             add_file(mover, &txn, mover->tree.files[i++]);
         } while (++count < BATCH_FILES && i < mover->tree.count &&
                  bytes + mover->tree.files[i]->size <= BATCH_BYTES);
-        code = send_batch(mover, &txn, err);
+        ATL_TRY(send_batch(mover, &txn, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code load_requests(struct mover *mover, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < mover->request_count && code == ATL_OK;) {
+    for (size_t i = 0; i < mover->request_count;) {
         struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
         struct config_etcd_txn txn;
         config_etcd_txn_init(&txn, &arena);
         for (size_t count = 0; count < BATCH_FILES && i < mover->request_count; count++, i++)
             config_etcd_txn_put(&txn, config_etcd_request_key(&arena, mover->epoch, mover->requests[i].id),
                                 config_etcd_text("done"), mover->lease);
-        code = send_batch(mover, &txn, err);
+        ATL_TRY(send_batch(mover, &txn, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 struct verify {
@@ -363,9 +360,7 @@ static enum atl_code switch_root(struct mover *mover, struct atl_error *err)
     if (call_result.code == ATL_OK && call_result.succeeded)
         return ATL_OK;
     /* An attempt whose answer was lost may have succeeded, so check the root. */
-    enum atl_code code = read_root(mover, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_root(mover, err));
     if (mover->root.epoch == mover->epoch && strcmp(mover->root.digest, mover->digest) == 0)
         return ATL_OK;
     return call_result.code != ATL_OK ? fail_call(&call_result, "switching to the new tree", err)
@@ -376,37 +371,25 @@ static enum atl_code load_and_switch(struct mover *mover, struct atl_error *err)
 {
     uint64_t before = mover->root.epoch;
     mover->epoch = (before > mover->tree.epoch ? before : mover->tree.epoch) + 1;
-    enum atl_code code = fence_other_movers(mover, err);
-    if (code == ATL_OK)
-        code = delete_prefix(mover, mover->epoch, err);
-    if (code == ATL_OK)
-        code = report_step(mover, CONFIG_MOVE_CLEANED, err);
-    if (code == ATL_OK)
-        code = load_files(mover, err);
-    if (code == ATL_OK)
-        code = load_requests(mover, err);
-    if (code == ATL_OK)
-        code = report_step(mover, CONFIG_MOVE_LOADED, err);
-    if (code == ATL_OK)
-        code = read_back(mover, err);
-    if (code == ATL_OK)
-        code = report_step(mover, CONFIG_MOVE_VERIFIED, err);
-    if (code == ATL_OK)
-        code = switch_root(mover, err);
-    if (code == ATL_OK)
-        code = report_step(mover, CONFIG_MOVE_SWITCHED, err);
-    if (code == ATL_OK && before != 0)
-        code = delete_prefix(mover, before, err);
-    return code;
+    ATL_TRY(fence_other_movers(mover, err));
+    ATL_TRY(delete_prefix(mover, mover->epoch, err));
+    ATL_TRY(report_step(mover, CONFIG_MOVE_CLEANED, err));
+    ATL_TRY(load_files(mover, err));
+    ATL_TRY(load_requests(mover, err));
+    ATL_TRY(report_step(mover, CONFIG_MOVE_LOADED, err));
+    ATL_TRY(read_back(mover, err));
+    ATL_TRY(report_step(mover, CONFIG_MOVE_VERIFIED, err));
+    ATL_TRY(switch_root(mover, err));
+    ATL_TRY(report_step(mover, CONFIG_MOVE_SWITCHED, err));
+    if (before != 0)
+        ATL_TRY(delete_prefix(mover, before, err));
+    return ATL_OK;
 }
 
 static enum atl_code move_tree(struct mover *mover, struct atl_error *err)
 {
-    enum atl_code code = read_source(mover, err);
-    if (code == ATL_OK)
-        code = read_root(mover, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_source(mover, err));
+    ATL_TRY(read_root(mover, err));
     if (mover->root.epoch != 0 && !mover->options->replace) {
         mover->epoch = mover->root.epoch;
         if (strcmp(mover->root.digest, mover->digest) == 0)
@@ -427,12 +410,9 @@ enum atl_code config_etcd_move(const struct config_move_options *options, uint64
                                           .tls = options->to->tls,
                                           .message_max = 96 << 20, /* a page of files */
                                           .seed = options->to->seed};
-    enum atl_code code = config_seal_load(options->to->seal_key, &mover.seal, err);
-    if (code == ATL_OK)
-        code = atl_grpc_new(&grpc, &mover.channel, err);
-    if (code != ATL_OK)
-        return code;
-    code = move_tree(&mover, err);
+    ATL_TRY(config_seal_load(options->to->seal_key, &mover.seal, err));
+    ATL_TRY(atl_grpc_new(&grpc, &mover.channel, err));
+    enum atl_code code = move_tree(&mover, err);
     if (code == ATL_OK)
         *ret_epoch = mover.epoch;
     atl_grpc_free(&mover.channel);

@@ -221,10 +221,9 @@ static enum atl_code load_requests(struct backend *backend, const struct config_
 static enum atl_code backend_load(void *self, const struct config_backend_sink *sink, struct atl_error *err)
 {
     struct backend *backend = self;
-    enum atl_code code = load_revision(backend, sink, err);
-    if (code == ATL_OK)
-        code = load_files(backend, sink, err);
-    return code == ATL_OK ? load_requests(backend, sink, err) : code;
+    ATL_TRY(load_revision(backend, sink, err));
+    ATL_TRY(load_files(backend, sink, err));
+    return load_requests(backend, sink, err);
 }
 
 static bool run_statement(struct backend *backend, enum statement which)

@@ -38,9 +38,9 @@ static enum atl_code pause_ha(struct sdn_call *call, struct atl_error *err)
 {
     const char *token = atl_arena_format(call->arena, "%" PRId64, atl_clock_monotonic());
     const char *path = atl_arena_format(call->arena, "%s/" ATL_NETWORK_PAUSED_PATH, call->run_dir);
-    const enum atl_code code = sdn_mark_write(call, ATL_NETWORK_TRIAL_FILE, token, err);
-    if (code != ATL_OK || !does_lrm_run(call))
-        return code;
+    ATL_TRY(sdn_mark_write(call, ATL_NETWORK_TRIAL_FILE, token, err));
+    if (!does_lrm_run(call))
+        return ATL_OK;
     struct atl_wait wait = atl_wait_begin(HA_TIMEOUT, 20 * ATL_MS);
     char answer[ATL_NETWORK_TOKEN_MAX];
     while (atl_fs_read_text(path, answer, sizeof answer, NULL, NULL) != ATL_OK ||
@@ -76,9 +76,8 @@ static enum atl_code load_saved(const struct sdn_call *call, const char *name,
                                 struct sdn_host_config **ret_config, struct atl_error *err)
 {
     struct sdn_host_config *saved = NULL;
-    const enum atl_code code = sdn_host_load(sdn_state_path(call, name), call->arena, &saved, err);
-    return code != ATL_OK ? code
-                          : sdn_host_parse(call->interfaces, saved->text, call->arena, ret_config, err);
+    ATL_TRY(sdn_host_load(sdn_state_path(call, name), call->arena, &saved, err));
+    return sdn_host_parse(call->interfaces, saved->text, call->arena, ret_config, err);
 }
 
 static enum atl_code run_backwards(struct sdn_call *call, struct atl_error *err)
@@ -86,13 +85,11 @@ static enum atl_code run_backwards(struct sdn_call *call, struct atl_error *err)
     struct sdn_host_config *attempted = NULL;
     struct sdn_host_config *previous = NULL;
     struct sdn_state *state = NULL;
-    enum atl_code code = load_saved(call, SDN_ATTEMPTED_FILE, &attempted, err);
-    if (code == ATL_OK)
-        code = load_saved(call, SDN_PREVIOUS_FILE, &previous, err);
-    if (code == ATL_OK)
-        code = sdn_probe_state(call->arena, &state, err);
-    if (code != ATL_OK || strcmp(attempted->text, previous->text) == 0)
-        return code;
+    ATL_TRY(load_saved(call, SDN_ATTEMPTED_FILE, &attempted, err));
+    ATL_TRY(load_saved(call, SDN_PREVIOUS_FILE, &previous, err));
+    ATL_TRY(sdn_probe_state(call->arena, &state, err));
+    if (strcmp(attempted->text, previous->text) == 0)
+        return ATL_OK;
     struct sdn_transition transition = {
         .before = attempted, .after = previous, .state = state, .engine = sdn_engine_find()};
     sdn_transition_plan(&transition, call->arena);
@@ -173,15 +170,11 @@ static enum atl_code run_trial(struct sdn_call *call, const Atoll__Network__V1__
 {
     const uint32_t timeout_s = request->has_confirm_timeout ? request->confirm_timeout : DEFAULT_CONFIRM_S;
     struct atl_error failure = {0};
-    enum atl_code code = pause_ha(call, err);
-    if (code == ATL_OK)
-        code =
-            sdn_host_file_write(call, sdn_state_path(call, SDN_ATTEMPTED_FILE), transition->after->text, err);
-    if (code == ATL_OK)
-        code =
-            sdn_host_file_write(call, sdn_state_path(call, SDN_PREVIOUS_FILE), transition->before->text, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(pause_ha(call, err));
+    ATL_TRY(
+        sdn_host_file_write(call, sdn_state_path(call, SDN_ATTEMPTED_FILE), transition->after->text, err));
+    ATL_TRY(
+        sdn_host_file_write(call, sdn_state_path(call, SDN_PREVIOUS_FILE), transition->before->text, err));
     sdn_status_write(call, "applying", NULL, 0);
     struct sdn_baseline *baseline = sdn_probe_baseline(request, call->arena);
     sdn_call_log(call,
@@ -212,13 +205,9 @@ static enum atl_code prepare(struct sdn_call *call, const Atoll__Network__V1__Ap
     struct sdn_host_config *live = NULL;
     struct sdn_host_config *target = NULL;
     struct sdn_state *state = NULL;
-    enum atl_code code = sdn_host_load(call->interfaces, call->arena, &live, err);
-    if (code == ATL_OK)
-        code = load_target(call, request, live, &target, err);
-    if (code == ATL_OK)
-        code = sdn_probe_state(call->arena, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
+    ATL_TRY(load_target(call, request, live, &target, err));
+    ATL_TRY(sdn_probe_state(call->arena, &state, err));
     const char *fault = target->file.fault != NULL ? target->file.fault : live->file.fault;
     const struct sdn_host_conflict *conflict =
         sdn_host_check(&live->file, &target->file, &state->links, call->arena);
@@ -227,8 +216,8 @@ static enum atl_code prepare(struct sdn_call *call, const Atoll__Network__V1__Ap
     *transition =
         (struct sdn_transition){.before = live, .after = target, .state = state, .engine = sdn_engine_find()};
     sdn_transition_plan(transition, call->arena);
-    code = sdn_engine_check(call, transition, err);
-    return code != ATL_OK ? code : sdn_transition_check(transition, call->arena, err);
+    ATL_TRY(sdn_engine_check(call, transition, err));
+    return sdn_transition_check(transition, call->arena, err);
 }
 
 static bool has_previous(const struct sdn_call *call)
@@ -251,20 +240,16 @@ enum atl_code sdn_verb_apply_change(struct sdn_call *call, const ProtobufCMessag
 {
     struct sdn_transition transition = {0};
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err));
     end_abandoned(call);
-    code = prepare(call, (const void *)input, &transition, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(prepare(call, (const void *)input, &transition, err));
     if (transition.touched.count == 0) {
         sdn_call_log(call, "no interface needs a restart");
         if (strcmp(transition.before->text, transition.after->text) != 0)
-            code = sdn_host_file_write(call, call->interfaces, transition.after->text, err);
-        return code != ATL_OK ? code : sdn_stage_discard(call, err);
+            ATL_TRY(sdn_host_file_write(call, call->interfaces, transition.after->text, err));
+        return sdn_stage_discard(call, err);
     }
-    code = run_trial(call, (const void *)input, &transition, err);
+    enum atl_code code = run_trial(call, (const void *)input, &transition, err);
     clear_marks(call);
     return code;
 }

@@ -162,9 +162,8 @@ enum atl_code sdn_engine_check(struct sdn_call *call, const struct sdn_transitio
         const struct sdn_iface *iface = sdn_host_find(&transition->after->file, name);
         const char *package = iface != NULL ? find_missing_package(iface, transition->engine) : NULL;
         const char *manager = NULL;
-        const enum atl_code code = link != NULL ? sdn_engine_require_link(link, &manager, err) : ATL_OK;
-        if (code != ATL_OK)
-            return code;
+        if (link != NULL)
+            ATL_TRY(sdn_engine_require_link(link, &manager, err));
         if (package != NULL)
             return atl_fail(err, ATL_E_STATE, NULL, "%s needs the package %s; install it", name, package);
     }

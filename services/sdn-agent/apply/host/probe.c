@@ -18,10 +18,8 @@ enum atl_code sdn_probe_state(struct atl_arena *arena, struct sdn_state **ret_st
 {
     struct sdn_state *state = atl_arena_new(arena, struct sdn_state);
     void *driver = NULL;
-    enum atl_code code = sdn_linux_open(&driver, err);
-    if (code != ATL_OK)
-        return code;
-    code = sdn_driver_linux.observe(driver, arena, state, err);
+    ATL_TRY(sdn_linux_open(&driver, err));
+    enum atl_code code = sdn_driver_linux.observe(driver, arena, state, err);
     sdn_driver_linux.close(driver);
     if (code == ATL_OK)
         *ret_state = state;

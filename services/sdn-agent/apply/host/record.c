@@ -57,11 +57,11 @@ enum atl_code sdn_host_file_write(const struct sdn_call *call, const char *path,
                                                    .keep_attributes = true,
                                                    .sync = true,
                                                    .sync_folder = true};
-    const enum atl_code code = atl_fs_replace(path, text, strlen(text), &options, err);
+    ATL_TRY(atl_fs_replace(path, text, strlen(text), &options, err));
     /* sdn-agent may read a private file through its group. */
-    if (code == ATL_OK && has_model && chown(path, (uid_t)-1, st.st_gid) != 0)
+    if (has_model && chown(path, (uid_t)-1, st.st_gid) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot set the group of '%s': %s", path, strerror(errno));
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code sdn_host_file_remove(const char *path, struct atl_error *err)

@@ -36,10 +36,7 @@ enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_
 {
     const char *path = sdn_host_find_staged(call->interfaces, call->arena);
     struct sdn_host_config *config = NULL;
-    const enum atl_code code =
-        sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &config, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &config, err));
     if (is_outdated(call, config->text, live->text))
         return atl_fail(
             err, ATL_E_CONFLICT, NULL,
@@ -53,9 +50,8 @@ enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_
 
 enum atl_code sdn_stage_discard(const struct sdn_call *call, struct atl_error *err)
 {
-    const enum atl_code code =
-        sdn_host_file_remove(atl_arena_format(call->arena, "%s.new", call->interfaces), err);
-    return code != ATL_OK ? code : sdn_host_file_remove(sdn_state_path(call, ORIGIN_FILE), err);
+    ATL_TRY(sdn_host_file_remove(atl_arena_format(call->arena, "%s.new", call->interfaces), err));
+    return sdn_host_file_remove(sdn_state_path(call, ORIGIN_FILE), err);
 }
 
 static enum atl_code write_staged(const struct sdn_call *call, const char *live, const char *text,
@@ -63,11 +59,9 @@ static enum atl_code write_staged(const struct sdn_call *call, const char *live,
 {
     if (strcmp(live, text) == 0)
         return sdn_stage_discard(call, err);
-    const enum atl_code code =
-        sdn_host_file_write(call, sdn_state_path(call, ORIGIN_FILE), format_origin(call, text, live), err);
-    return code != ATL_OK ? code
-                          : sdn_host_file_write(
-                                call, atl_arena_format(call->arena, "%s.new", call->interfaces), text, err);
+    ATL_TRY(
+        sdn_host_file_write(call, sdn_state_path(call, ORIGIN_FILE), format_origin(call, text, live), err));
+    return sdn_host_file_write(call, atl_arena_format(call->arena, "%s.new", call->interfaces), text, err);
 }
 
 static enum atl_code read_edited(const struct sdn_call *call, const struct sdn_host_config *before,
@@ -75,9 +69,7 @@ static enum atl_code read_edited(const struct sdn_call *call, const struct sdn_h
                                  struct sdn_host_config **ret_config, struct atl_error *err)
 {
     struct sdn_host_config *after = NULL;
-    const enum atl_code code = sdn_host_parse(call->interfaces, text, call->arena, &after, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_parse(call->interfaces, text, call->arena, &after, err));
     if (after->file.fault != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the change would make the file faulty: %s",
                         after->file.fault);
@@ -101,18 +93,13 @@ enum atl_code sdn_verb_stage_interface(struct sdn_call *call, const ProtobufCMes
     struct sdn_state *state = NULL;
     const char *text = NULL;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    enum atl_code code = sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err);
-    if (code == ATL_OK)
-        code = sdn_host_load(call->interfaces, call->arena, &live, err);
-    if (code == ATL_OK)
-        code = sdn_stage_load(call, live, &staged, err);
-    if (code == ATL_OK)
-        code = sdn_probe_state(call->arena, &state, err);
-    if (code == ATL_OK)
-        code = sdn_host_edit(staged, &state->links, (const void *)input, call->arena, &text, err);
-    if (code == ATL_OK)
-        code = read_edited(call, staged, &state->links, text, &staged, err);
-    return code != ATL_OK ? code : write_staged(call, live->text, text, err);
+    ATL_TRY(sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err));
+    ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
+    ATL_TRY(sdn_stage_load(call, live, &staged, err));
+    ATL_TRY(sdn_probe_state(call->arena, &state, err));
+    ATL_TRY(sdn_host_edit(staged, &state->links, (const void *)input, call->arena, &text, err));
+    ATL_TRY(read_edited(call, staged, &state->links, text, &staged, err));
+    return write_staged(call, live->text, text, err);
 }
 
 enum atl_code sdn_verb_revert_staged(struct sdn_call *call, const ProtobufCMessage *input,
@@ -120,8 +107,8 @@ enum atl_code sdn_verb_revert_staged(struct sdn_call *call, const ProtobufCMessa
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
     (void)input;
-    const enum atl_code code = sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err);
-    return code != ATL_OK ? code : sdn_stage_discard(call, err);
+    ATL_TRY(sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err));
+    return sdn_stage_discard(call, err);
 }
 
 static void show_manager(const struct sdn_call *call, const struct sdn_state *state,
@@ -150,13 +137,9 @@ enum atl_code sdn_verb_show_change(struct sdn_call *call, const ProtobufCMessage
     struct sdn_host_config *staged = NULL;
     struct sdn_state *state = NULL;
     (void)input;
-    enum atl_code code = sdn_probe_state(call->arena, &state, err);
-    if (code == ATL_OK)
-        code = sdn_host_load(call->interfaces, call->arena, &live, err);
-    if (code == ATL_OK)
-        code = sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &staged, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_probe_state(call->arena, &state, err));
+    ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
+    ATL_TRY(sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &staged, err));
     show_manager(call, state, status);
     if (staged->file.fault != NULL)
         pb_network_change_status_set_problem(status, staged->file.fault);
@@ -188,15 +171,13 @@ enum atl_code sdn_stage_uplink(const struct sdn_call *call, const struct sdn_hos
         pb_network_uplink_plan_set_uplink(plan, sdn_probe_default_route(call->arena).device);
     if (plan->uplink == NULL)
         return atl_fail(err, ATL_E_STATE, "uplink", "the node has no default route; name its uplink");
-    enum atl_code code = sdn_probe_state(call->arena, &state, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_probe_state(call->arena, &state, err));
     const struct sdn_link *link = sdn_links_find(&state->links, plan->uplink);
     if (link == NULL)
         return atl_fail(err, ATL_E_ABSENT, "uplink", "interface '%s' does not exist", plan->uplink);
     const struct sdn_uplink_move move = {
         .uplink = link->name, .bridge = plan->bridge, .mac = read_mac(call, link->name)};
-    code = sdn_engine_require_link(link, &manager, err);
+    enum atl_code code = sdn_engine_require_link(link, &manager, err);
     if (code == ATL_OK)
         code = sdn_uplink_edit(live, &state->links, &move, call->arena, &text, err);
     const struct sdn_name_list notes = sdn_uplink_notes(live, &move, call->arena);
@@ -218,9 +199,7 @@ enum atl_code sdn_verb_show_uplink(struct sdn_call *call, const ProtobufCMessage
     struct sdn_host_config *live = NULL;
     struct sdn_host_config *after = NULL;
     struct atl_error problem = {0};
-    const enum atl_code code = sdn_host_load(call->interfaces, call->arena, &live, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
     plan->bridge = request->bridge;
     plan->uplink = request->uplink;
     pb_network_uplink_plan_set_possible(plan, sdn_stage_uplink(call, live, plan, &after, &problem) == ATL_OK);

@@ -20,9 +20,7 @@ enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request req
     ATL_BUF_AT_EXIT struct atl_buf answer = {0};
     ATL_BUF_AT_EXIT struct atl_buf wrapped = {0};
     long status = 0;
-    const enum atl_code code = api->send(api, &request, &status, &answer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(api->send(api, &request, &status, &answer, err));
     atl_buf_printf(&wrapped, "{\"body\":%s}", answer.length > 0 ? answer.data : "null");
     ATL_JSON_AT_EXIT json_object *whole = atl_json_parse(wrapped.data, wrapped.length);
     json_object *body = atl_json_get(whole, "body");

@@ -112,11 +112,8 @@ enum atl_code sdn_addresses_edit(const struct sdn_address_facts *facts, struct s
         return release(facts, edit, own, arena, err);
     const struct sdn_reservation *former = find_by_mac(facts, edit->vnet, own);
     const struct sdn_reservation *holder = sdn_reservations_find(facts->reservations, edit->zone, &address);
-    enum atl_code code = find_subnet(facts->config, edit, &address, &subnet, err);
-    if (code == ATL_OK)
-        code = check_former(edit, former, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_subnet(facts->config, edit, &address, &subnet, err));
+    ATL_TRY(check_former(edit, former, err));
     if (holder != NULL && (holder->held_until == 0 || strcmp(holder->mac, own->mac) != 0))
         return holder == former ? ATL_OK : refuse_taken(holder, err);
     own->node = facts->node;

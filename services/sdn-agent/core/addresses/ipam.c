@@ -35,12 +35,12 @@ static enum atl_code provide_subnet(struct sdn_ipam_subnet *subnet, const char *
     const struct sdn_ipam_driver *driver = driver_of(subnet->api);
     struct sdn_ipam_entry entry = {
         .address = sdn_address_of(gateway), .hostname = "", .mac = "", .is_gateway = true};
-    enum atl_code code = driver->find_subnet(subnet, err);
-    if (code == ATL_OK && subnet->id == 0)
-        code = driver->add_subnet(subnet, err);
-    if (code != ATL_OK || gateway == NULL)
-        return code;
-    code = driver->find(subnet, &entry, err);
+    ATL_TRY(driver->find_subnet(subnet, err));
+    if (subnet->id == 0)
+        ATL_TRY(driver->add_subnet(subnet, err));
+    if (gateway == NULL)
+        return ATL_OK;
+    enum atl_code code = driver->find(subnet, &entry, err);
     entry.description = "gateway";
     return code == ATL_OK && entry.id == 0 ? driver->put(subnet, &entry, err) : code;
 }
@@ -55,11 +55,8 @@ enum atl_code sdn_ipam_register(const struct sdn_api *api, const struct sdn_rese
                                    .hostname = reservation->name[0] != '\0' ? reservation->name
                                                                             : reservation->hostname,
                                    .mac = reservation->mac};
-    enum atl_code code = provide_subnet(&subnet, gateway, err);
-    if (code == ATL_OK)
-        code = driver->find(&subnet, &entry, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(provide_subnet(&subnet, gateway, err));
+    ATL_TRY(driver->find(&subnet, &entry, err));
     if (entry.id != 0 && strcmp(entry.description, description) != 0) {
         sdn_ipam_add_used(&subnet, reservation->address.text, foreign);
         (void)driver->list(&subnet, foreign, NULL); /* it only saves further attempts */
@@ -75,12 +72,10 @@ enum atl_code sdn_ipam_unregister(const struct sdn_api *api, const struct sdn_re
     const struct sdn_ipam_driver *driver = driver_of(api);
     struct sdn_ipam_subnet subnet = subnet_of(api, reservation);
     struct sdn_ipam_entry entry = {.address = reservation->address};
-    enum atl_code code = driver->find_subnet(&subnet, err);
-    if (code == ATL_OK)
-        code = driver->find(&subnet, &entry, err);
-    if (code != ATL_OK || entry.id == 0 ||
-        strcmp(entry.description, description_of(reservation, api->arena)) != 0)
-        return code;
-    code = driver->remove(&subnet, entry.id, err);
+    ATL_TRY(driver->find_subnet(&subnet, err));
+    ATL_TRY(driver->find(&subnet, &entry, err));
+    if (entry.id == 0 || strcmp(entry.description, description_of(reservation, api->arena)) != 0)
+        return ATL_OK;
+    enum atl_code code = driver->remove(&subnet, entry.id, err);
     return code == ATL_E_ABSENT ? ATL_OK : code;
 }

@@ -8,10 +8,7 @@ static enum atl_code search(const struct sdn_api *api, const char *query, json_o
                             json_object **ret_results, struct atl_error *err)
 {
     const char *path = atl_arena_format(api->arena, "ipam/%s&vrf_id=null", query);
-    const enum atl_code code =
-        sdn_api_call(api, (struct sdn_api_request){"GET", path, NULL}, ret_answer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_api_call(api, (struct sdn_api_request){"GET", path, NULL}, ret_answer, err));
     *ret_results = atl_json_member(atl_json_get(*ret_answer, "body"), "results", json_type_array);
     return *ret_results != NULL
                ? ATL_OK

@@ -71,9 +71,7 @@ static enum atl_code put_record(const struct rrset *own, bool is_present, struct
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     struct found found = {0};
     const char *path = atl_arena_format(own->api->arena, "zones/%s?rrset_name=%s", own->zone, own->name);
-    enum atl_code code = sdn_api_call(own->api, (struct sdn_api_request){"GET", path, NULL}, &answer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_api_call(own->api, (struct sdn_api_request){"GET", path, NULL}, &answer, err));
     json_object *rrsets = atl_json_member(atl_json_get(answer, "body"), "rrsets", json_type_array);
     if (rrsets == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "GET %s answered without rrsets; check url", path);
@@ -82,6 +80,7 @@ static enum atl_code put_record(const struct rrset *own, bool is_present, struct
     if (is_present)
         atl_buf_printf(&found.others, "%s{\"content\":\"%s\",\"disabled\":false}",
                        found.others.length > 0 ? "," : "", own->content);
+    enum atl_code code = ATL_OK;
     if (is_present && found.is_foreign && !found.has_content)
         code = atl_fail(err, ATL_E_STATE, NULL, "another guest or host has the name %s", own->name);
     else if (is_present != found.has_content)

@@ -167,11 +167,8 @@ static enum atl_code make_server(struct sdn_server_change *change, const struct 
         atl_message_merge(kind->table, message, old->message, arena);
     const char *given = atl_message_text(edit->table, edit->request, kind->secret, arena);
     change->secret = given != NULL && given[0] != '\0' ? given : NULL;
-    enum atl_code code = sdn_edit_settings(edit, kind->table, message, arena, err);
-    if (code == ATL_OK)
-        code = check_server(change, old != NULL ? old->message : NULL, message, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_edit_settings(edit, kind->table, message, arena, err));
+    ATL_TRY(check_server(change, old != NULL ? old->message : NULL, message, arena, err));
     change->secret =
         atl_message_text(kind->table, message, kind->secret, arena); /* or that of an edited file */
     (void)atl_message_clear(kind->table, message, kind->secret);
@@ -196,13 +193,12 @@ enum atl_code sdn_servers_edit(const struct sdn_servers *servers, struct sdn_ser
         return atl_fail(err, ATL_E_ABSENT, kind->key, "%s '%s' does not exist", kind->word, change->name);
     if (old == NULL && servers->files[change->file].count >= SERVERS_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s has at most %d entries", kind->path, SERVERS_MAX);
-    enum atl_code code = atl_digest_check(servers->files[change->file].digest,
-                                          atl_message_text(edit->table, edit->request, "digest", arena), err);
-    if (code == ATL_OK)
-        code = edit->verb == SDN_DELETE ? check_unused(change, arena, err)
-                                        : make_server(change, old, arena, &message, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(atl_digest_check(servers->files[change->file].digest,
+                             atl_message_text(edit->table, edit->request, "digest", arena), err));
+    if (edit->verb == SDN_DELETE)
+        ATL_TRY(check_unused(change, arena, err));
+    else
+        ATL_TRY(make_server(change, old, arena, &message, err));
     const struct sdn_sections after =
         with_section(&servers->files[change->file], change->name, message, arena);
     atl_sections_encode(kind->table, "type", "id", after.items, after.count, &text);

@@ -203,10 +203,8 @@ static enum atl_code create_rule(struct sdn_fw_request *request, struct sdn_fw_s
                                  .rule = atl_arena_array(arena, const char *, SDN_FW_KEYS),
                                  .is_off = true};
     const size_t at = find_new_position(request, section->count);
-    enum atl_code code = set_parts(request, &entry, err);
-    return code != ATL_OK
-               ? code
-               : check_rule(request, section->part, sdn_fw_entry_insert(section, at, &entry, arena), err);
+    ATL_TRY(set_parts(request, &entry, err));
+    return check_rule(request, section->part, sdn_fw_entry_insert(section, at, &entry, arena), err);
 }
 
 static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_section *section, size_t at,
@@ -230,9 +228,8 @@ static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_s
                         entry->fault.word, entry->fault.text);
     const bool was_faulty =
         sdn_fw_rule_check(&request->context, request->file, section->part, entry).text != NULL;
-    enum atl_code code = set_parts(request, entry, err);
-    return code != ATL_OK || (was_faulty && entry->is_off) ? code
-                                                           : check_rule(request, section->part, entry, err);
+    ATL_TRY(set_parts(request, entry, err));
+    return (was_faulty && entry->is_off) ? ATL_OK : check_rule(request, section->part, entry, err);
 }
 
 /* --- aliases, sets and groups --- */
@@ -326,9 +323,8 @@ static enum atl_code edit_entry(struct sdn_fw_request *request, enum sdn_verb ve
                                 struct atl_error *err)
 {
     size_t at = section->count;
-    enum atl_code code = verb != SDN_CREATE ? sdn_fw_request_entry(request, section, &at, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (verb != SDN_CREATE)
+        ATL_TRY(sdn_fw_request_entry(request, section, &at, err));
     if (verb == SDN_DELETE) {
         renaming->old_name = request->subject == SDN_FW_OF_ALIAS ? section->entries[at].name : NULL;
         sdn_fw_entry_remove(section, at, request->context.arena);
@@ -351,13 +347,10 @@ enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum sdn_verb verb, ui
         return atl_fail(err, ATL_E_STATE, NULL,
                         "%s is not text, or has too many lines; repair it with atoll store edit",
                         request->file->path);
-    enum atl_code code = atl_digest_check(request->file->digest, sdn_fw_param(request, "digest"), err);
-    if (code == ATL_OK && is_of_section && verb == SDN_CREATE)
+    ATL_TRY(atl_digest_check(request->file->digest, sdn_fw_param(request, "digest"), err));
+    if (is_of_section && verb == SDN_CREATE)
         return put_section(request, ret_renaming, err);
-    if (code == ATL_OK)
-        code = sdn_fw_request_section(request, &section, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_fw_request_section(request, &section, err));
     if (section == NULL)
         section = sdn_fw_section_add(request->file, part_of(request), NULL, request->context.arena);
     if (is_of_section)

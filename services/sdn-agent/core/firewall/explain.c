@@ -132,10 +132,9 @@ static enum atl_code read_service(const Atoll__Firewall__V1__ExplainRequest *req
     }
     if (!sdn_fw_has_ports(packet->protocol))
         return ATL_OK;
-    enum atl_code code = read_port(names, "dport", request->dport, arena, &packet->dport, err);
-    return code != ATL_OK ? code
-                          : read_port(names, "sport", request->sport != NULL ? request->sport : "49152",
-                                      arena, &packet->sport, err);
+    ATL_TRY(read_port(names, "dport", request->dport, arena, &packet->dport, err));
+    return read_port(names, "sport", request->sport != NULL ? request->sport : "49152", arena, &packet->sport,
+                     err);
 }
 
 /* --- its way --- */
@@ -324,11 +323,8 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
                    .protocol = sdn_fw_protocol_read(names, request->proto != NULL ? request->proto : "tcp")}};
     if (way.packet.protocol == SDN_FW_ANY)
         return atl_fail(err, ATL_E_INVALID, "proto", "unknown protocol");
-    enum atl_code code = choose_addresses(request, ends, arena, &way.packet, answer, err);
-    if (code == ATL_OK)
-        code = read_service(request, names, arena, &way.packet, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(choose_addresses(request, ends, arena, &way.packet, answer, err));
+    ATL_TRY(read_service(request, names, arena, &way.packet, err));
     for (int i = 0; i < 2 && way.packet.iface == NULL; i++)
         if (ends[i].guest != NULL && ends[i].node_name != NULL && ends[1 - i].node_name != NULL &&
             strcmp(ends[i].node_name, ends[1 - i].node_name) == 0)

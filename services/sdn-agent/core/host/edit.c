@@ -227,9 +227,7 @@ static enum atl_code edit_family(struct editor *editor, enum sdn_family family, 
     const char *method = get_value(editor, names->method);
     const char *gateway = get_value(editor, names->gateway);
     const char *cidr = NULL;
-    const enum atl_code code = read_address(editor, names, &cidr, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_address(editor, names, &cidr, err));
     const bool is_dynamic = method != NULL && strcmp(method, "static") != 0;
     if (is_dynamic && cidr != NULL)
         return atl_fail(err, ATL_E_INVALID, names->method, "an address needs the method static");
@@ -339,9 +337,9 @@ static enum atl_code edit_vlan(struct editor *editor, struct atl_error *err)
     const char *tag = find_tag_in_name(editor->name);
     if (tag != NULL && !is_vlan_range(tag))
         return atl_fail(err, ATL_E_INVALID, "iface", "the tag of a VLAN must be 1 to %d", VLAN_MAX);
-    const enum atl_code code =
-        edit_vlan_key(editor, "vlan-raw-device", sdn_host_parent(editor->name, NULL, editor->arena), err);
-    return code != ATL_OK ? code : edit_vlan_key(editor, "vlan-id", tag, err);
+    ATL_TRY(
+        edit_vlan_key(editor, "vlan-raw-device", sdn_host_parent(editor->name, NULL, editor->arena), err));
+    return edit_vlan_key(editor, "vlan-id", tag, err);
 }
 
 /* --- Open vSwitch: a port and its bridge name each other --- */
@@ -374,9 +372,7 @@ static enum atl_code join_ovs_bridge(struct editor *editor, const char *name, st
     const struct sdn_iface *port = sdn_host_find(&editor->config->file, name);
     if (port == NULL && sdn_links_find(editor->links, name) == NULL)
         return atl_fail(err, ATL_E_INVALID, "ovs_ports", "port %s of %s does not exist", name, editor->name);
-    const enum atl_code code = sdn_host_require_main_file(editor->config, port, editor->arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_require_main_file(editor->config, port, editor->arena, err));
     (void)sdn_document_provide(&editor->document, name, SDN_FAMILIES);
     if (port == NULL || sdn_iface_get(port, "ovs-type") == NULL)
         sdn_document_set(&editor->document, name, "ovs_type", "OVSPort");
@@ -403,13 +399,14 @@ static enum atl_code edit_ovs_ports(struct editor *editor, const char *text, str
 {
     const struct sdn_name_list old = sdn_name_list_read(get_old(editor, "ovs-ports"), editor->arena);
     const struct sdn_name_list next = sdn_name_list_read(text, editor->arena);
-    enum atl_code code = ATL_OK;
     set_key(editor, "ovs_ports", text);
-    for (size_t i = 0; i < old.count && code == ATL_OK; i++)
-        code = sdn_name_list_has(&next, old.items[i]) ? ATL_OK : leave_ovs_bridge(editor, old.items[i], err);
-    for (size_t i = 0; i < next.count && code == ATL_OK; i++)
-        code = sdn_name_list_has(&old, next.items[i]) ? ATL_OK : join_ovs_bridge(editor, next.items[i], err);
-    return code;
+    for (size_t i = 0; i < old.count; i++)
+        ATL_TRY(sdn_name_list_has(&next, old.items[i]) ? ATL_OK
+                                                       : leave_ovs_bridge(editor, old.items[i], err));
+    for (size_t i = 0; i < next.count; i++)
+        ATL_TRY(sdn_name_list_has(&old, next.items[i]) ? ATL_OK
+                                                       : join_ovs_bridge(editor, next.items[i], err));
+    return ATL_OK;
 }
 
 /* Moves the interface from its bridge to another, or to none. */
@@ -421,10 +418,8 @@ static enum atl_code move_ovs_port(struct editor *editor, const char *bridge, st
     for (size_t i = 0; i < ATL_COUNT(bridges); i++) {
         if (bridges[i] == NULL)
             continue;
-        const enum atl_code code = sdn_host_require_main_file(
-            editor->config, sdn_host_find(&editor->config->file, bridges[i]), editor->arena, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(sdn_host_require_main_file(editor->config, sdn_host_find(&editor->config->file, bridges[i]),
+                                           editor->arena, err));
         list_ovs_port(editor, bridges[i], editor->name, i == 1);
         allow_ovs_port(editor, bridges[i], editor->name, i == 1);
     }
@@ -704,16 +699,15 @@ enum atl_code sdn_host_edit(const struct sdn_host_config *config, const struct s
                             .settings = request->settings,
                             .deleted = sdn_name_list_read(request->delete_, arena)};
     const bool removes = strcmp(request->action, "remove") == 0;
-    enum atl_code code = ATL_OK;
     if (!removes && editor.type == NULL)
         return atl_fail(err, ATL_E_INVALID, "type", "the type of the interface is missing");
     if (!removes)
-        code = strcmp(request->action, "add") == 0 ? check_new(&editor, err) : check_existing(&editor, err);
-    if (code == ATL_OK)
-        code = sdn_host_require_main_file(config, editor.iface, arena, err);
-    if (code == ATL_OK)
-        code = removes ? remove_iface(&editor, err) : edit_settings(&editor, err);
-    if (code == ATL_OK)
-        *ret_text = sdn_document_write(&editor.document);
-    return code;
+        ATL_TRY(strcmp(request->action, "add") == 0 ? check_new(&editor, err) : check_existing(&editor, err));
+    ATL_TRY(sdn_host_require_main_file(config, editor.iface, arena, err));
+    if (removes)
+        ATL_TRY(remove_iface(&editor, err));
+    else
+        ATL_TRY(edit_settings(&editor, err));
+    *ret_text = sdn_document_write(&editor.document);
+    return ATL_OK;
 }

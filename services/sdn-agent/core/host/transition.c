@@ -410,19 +410,18 @@ enum atl_code sdn_transition_check(const struct sdn_transition *transition, stru
                                    struct atl_error *err)
 {
     const struct planner planner = begin_planner(transition, arena);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < transition->touched.count && code == ATL_OK; i++) {
+    for (size_t i = 0; i < transition->touched.count; i++) {
         const char *name = transition->touched.items[i];
         const struct sdn_link *link = sdn_links_find(planner.links, name);
         if (transition->engine == SDN_ENGINE_NONE && needs_engine(&planner, name))
             return atl_fail(err, ATL_E_STATE, NULL,
                             "the change of %s needs ifupdown2 or ifupdown; install one of them", name);
         if (link != NULL)
-            code = check_unused(&planner, link, err);
-        if (link != NULL && code == ATL_OK)
-            code = check_address_is_ours(transition, link, err);
+            ATL_TRY(check_unused(&planner, link, err));
+        if (link != NULL)
+            ATL_TRY(check_address_is_ours(transition, link, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code verify_iface(const struct sdn_iface *iface, const struct sdn_state *state,
@@ -454,9 +453,8 @@ static enum atl_code verify_iface(const struct sdn_iface *iface, const struct sd
 enum atl_code sdn_transition_verify(const struct sdn_transition *transition, const struct sdn_state *state,
                                     struct atl_arena *arena, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < transition->up.count && code == ATL_OK; i++)
-        code =
-            verify_iface(sdn_host_find(&transition->after->file, transition->up.items[i]), state, arena, err);
-    return code;
+    for (size_t i = 0; i < transition->up.count; i++)
+        ATL_TRY(verify_iface(sdn_host_find(&transition->after->file, transition->up.items[i]), state, arena,
+                             err));
+    return ATL_OK;
 }

@@ -175,9 +175,7 @@ enum atl_code sdn_uplink_edit(const struct sdn_host_config *config, const struct
     if (sdn_file_find(&config->file, move->bridge) != NULL || sdn_links_find(links, move->bridge) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "bridge", "%s already exists; give the new bridge another name",
                         move->bridge);
-    const enum atl_code code = sdn_host_require_main_file(config, uplink, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_host_require_main_file(config, uplink, arena, err));
     struct sdn_document document = sdn_document_read(config->text, arena);
     struct sdn_document bridge = {.arena = arena};
     size_t end = 0;

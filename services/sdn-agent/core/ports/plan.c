@@ -128,9 +128,7 @@ enum atl_code sdn_port_check(const struct sdn_port *port, const struct sdn_port_
     if (is_detached(port))
         return ATL_OK;
     const struct sdn_link *bridge = sdn_links_find(facts->links, port->bridge);
-    const enum atl_code code = check_vnet(port, &facts->vnet, bridge, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_vnet(port, &facts->vnet, bridge, err));
     if (bridge == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "bridge '%s' does not exist", port->bridge);
     if (!is_kind(bridge, "bridge") && !is_kind(bridge, "openvswitch") &&
@@ -330,9 +328,7 @@ enum atl_code sdn_port_plan_plug(const struct sdn_port *port, const struct sdn_p
                               .bridge = is_detached(port) ? NULL : sdn_links_find(facts->links, port->bridge),
                               .arena = arena,
                               .plan = plan};
-    const enum atl_code code = sdn_port_check(port, facts, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(sdn_port_check(port, facts, err));
     if (planner.link == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "the link '%s' does not exist", port->name);
     if (facts->record != NULL && facts->record->index == planner.link->index && !facts->record->is_stale)

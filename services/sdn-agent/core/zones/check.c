@@ -194,11 +194,11 @@ static enum atl_code check_subnet(const struct sdn_config *config, const Atoll__
                         vnet->id);
     if (settings->snat && settings->gateway == NULL)
         return atl_fail(err, ATL_E_INVALID, "gateway", "snat needs a gateway");
-    enum atl_code code =
-        settings->gateway != NULL ? check_host_address(&network, "gateway", settings->gateway, err) : ATL_OK;
-    for (size_t i = 0; i < settings->n_dhcp_range && code == ATL_OK; i++)
-        code = check_range(&network, settings, i, err);
-    return code;
+    if (settings->gateway != NULL)
+        ATL_TRY(check_host_address(&network, "gateway", settings->gateway, err));
+    for (size_t i = 0; i < settings->n_dhcp_range; i++)
+        ATL_TRY(check_range(&network, settings, i, err));
+    return ATL_OK;
 }
 
 static enum atl_code check_controller(const Atoll__Sdn__V1__Controller *controller, struct atl_arena *arena,
@@ -247,10 +247,8 @@ static enum atl_code check_fabric(const struct sdn_config *config, const Atoll__
     if (strcmp(sdn_fabric_protocol(fabric), sdn_fabric_protocol(section)) != 0)
         return atl_fail(err, ATL_E_INVALID, "protocol", "fabric '%s' uses %s", fabric->id,
                         sdn_fabric_protocol(fabric));
-    enum atl_code code = check_member_address("ip", section->member->ip, fabric->settings->ip_prefix, err);
-    return code != ATL_OK
-               ? code
-               : check_member_address("ip6", section->member->ip6, fabric->settings->ip6_prefix, err);
+    ATL_TRY(check_member_address("ip", section->member->ip, fabric->settings->ip_prefix, err));
+    return check_member_address("ip6", section->member->ip6, fabric->settings->ip6_prefix, err);
 }
 
 static enum atl_code check_prefix_list(const Atoll__Sdn__V1__PrefixList *list, struct atl_error *err)
@@ -295,12 +293,11 @@ static enum atl_code check_route_rule(const Atoll__Sdn__V1__RouteRule *rule, str
         return atl_fail(err, ATL_E_INVALID, "order", "FRR numbers the entries from 1 to %d", ORDER_MAX);
     if (next != NULL && (next->has_value ? next->value <= order : strcmp(next->key, "on-match-goto") == 0))
         return atl_fail(err, ATL_E_INVALID, "exit-action", "%s needs the order of a later entry", next->key);
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < settings->n_match && code == ATL_OK; i++)
-        code = check_route_word(true, settings->match[i]->key, settings->match[i]->value, err);
-    for (size_t i = 0; i < settings->n_set && code == ATL_OK; i++)
-        code = check_route_word(false, settings->set[i]->key, settings->set[i]->value, err);
-    return code;
+    for (size_t i = 0; i < settings->n_match; i++)
+        ATL_TRY(check_route_word(true, settings->match[i]->key, settings->match[i]->value, err));
+    for (size_t i = 0; i < settings->n_set; i++)
+        ATL_TRY(check_route_word(false, settings->set[i]->key, settings->set[i]->value, err));
+    return ATL_OK;
 }
 
 static enum atl_code check_meaning(const struct sdn_config *config, enum sdn_config_file file,
@@ -335,9 +332,7 @@ static enum atl_code check_section(const struct sdn_config *config, enum sdn_con
     enum atl_code code = atl_validate(sdn_file_kinds[file].table, section->message, &errors);
     if (code != ATL_OK)
         return atl_fail(err, code, errors.items[0].field, "%s", errors.items[0].text);
-    code = check_settings(file, section->message, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_settings(file, section->message, arena, err));
     for (const struct sdn_reference *to = sdn_section_references(file, section, arena); to->name != NULL;
          to++)
         if (!sdn_reference_holds(config, to))

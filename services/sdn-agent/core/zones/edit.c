@@ -147,10 +147,9 @@ static enum atl_code accept_change(struct sdn_config *config, const struct sdn_c
                                    enum sdn_config_file file, const char *name, struct atl_error *err)
 {
     const struct atl_section *section = sdn_config_find(after, file, name);
-    enum atl_code code = section != NULL ? sdn_section_check(after, file, section, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
-    code = sdn_config_check(after, false, err);
+    if (section != NULL)
+        ATL_TRY(sdn_section_check(after, file, section, err));
+    enum atl_code code = sdn_config_check(after, false, err);
     if (code != ATL_OK && sdn_config_check(config, false, NULL) == ATL_OK)
         return code;
     *config = *after;
@@ -194,9 +193,7 @@ enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *
 {
     const struct atl_message *table = sdn_file_kinds[edit->file].table;
     const char *name = sdn_request_section(config, edit->file, edit->table, edit->request, arena);
-    enum atl_code code = find_target(config, edit, name, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_target(config, edit, name, arena, err));
     if (edit->verb == SDN_DELETE)
         return remove_section(config, edit->file, name, arena, err);
     const struct atl_section *old = sdn_config_find(config, edit->file, name);
@@ -209,11 +206,9 @@ enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *
         atl_message_merge(table, message, old->message, arena);
     if (edit->file == SDN_PREFIX_LISTS) /* number_entries() changes the entries */
         message = sdn_message_convert(table, message, table, arena);
-    code = message != NULL
-               ? sdn_edit_settings(edit, table, message, arena, err)
-               : atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", name);
-    if (code != ATL_OK)
-        return code;
+    if (message == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", name);
+    ATL_TRY(sdn_edit_settings(edit, table, message, arena, err));
     fill_defaults(edit, message, arena);
     struct sdn_config after = *config;
     sdn_config_put(&after, edit->file, name, message, arena);
@@ -258,16 +253,12 @@ enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn
     const char *name = text_of(edit, "id", arena);
     struct sdn_edit of_list = *edit;
     of_list.verb = SDN_UPDATE;
-    enum atl_code code = find_target(config, &of_list, name, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(find_target(config, &of_list, name, arena, err));
     Atoll__Sdn__V1__PrefixList *list = (void *)sdn_message_convert(
         table, sdn_config_find(config, SDN_PREFIX_LISTS, name)->message, table, arena);
     if (list == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", name);
-    code = edit_entries(list->settings, edit, arena, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(edit_entries(list->settings, edit, arena, err));
     number_entries(list->settings);
     struct sdn_config after = *config;
     sdn_config_put(&after, SDN_PREFIX_LISTS, name, &list->base, arena);

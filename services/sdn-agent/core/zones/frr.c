@@ -54,13 +54,12 @@ static enum atl_code read_request(struct sdn_frr_writer *writer, struct atl_erro
                                  {routing->fabric, routing->n_fabric},
                                  {routing->prefix_list, routing->n_prefix_list},
                                  {routing->route_rule, routing->n_route_rule}};
-    enum atl_code code = ATL_OK;
-    for (enum sdn_config_file file = 0; file < SDN_CONFIG_FILES && code == ATL_OK; file++)
-        code = add_file(writer, file, files[file].array, files[file].count, err);
-    for (size_t i = 0; i < routing->n_sessions && code == ATL_OK; i++)
+    for (enum sdn_config_file file = 0; file < SDN_CONFIG_FILES; file++)
+        ATL_TRY(add_file(writer, file, files[file].array, files[file].count, err));
+    for (size_t i = 0; i < routing->n_sessions; i++)
         if (sdn_config_controller(&writer->config, routing->sessions[i]->controller) == NULL)
-            code = atl_fail(err, ATL_E_INVALID, "sessions", "the controller of a session is missing");
-    return code != ATL_OK ? code : sdn_config_check(&writer->config, false, err);
+            return atl_fail(err, ATL_E_INVALID, "sessions", "the controller of a session is missing");
+    return sdn_config_check(&writer->config, false, err);
 }
 
 static void write_prefix_list(struct sdn_frr_writer *writer, const Atoll__Sdn__V1__PrefixList *list)
@@ -118,9 +117,7 @@ enum atl_code sdn_frr_text(const Atoll__Sdn__V1__Routing *routing, struct atl_ar
                            const char **ret_text, struct atl_error *err)
 {
     struct sdn_frr_writer writer = {.routing = routing, .arena = arena};
-    enum atl_code code = read_request(&writer, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_request(&writer, err));
     sdn_frr_line(&writer, "frr defaults datacenter\n" SDN_FRR_MARK);
     sdn_frr_line(&writer, "hostname %s\nlog syslog informational\nservice integrated-vtysh-config",
                  routing->node);

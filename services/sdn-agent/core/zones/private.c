@@ -105,14 +105,10 @@ enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
     const struct sdn_config *files = edit->configs[0];
     if (sdn_config_zone(files, request->name) != NULL || sdn_config_vnet(files, request->name) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "name", "a zone or vnet '%s' already exists", request->name);
-    enum atl_code code = check_range(edit, &network, err);
-    if (code == ATL_OK)
-        code = create_section(edit, SDN_ZONES, &atl_msg_sdn_v1_CreateZoneRequest, zone, err);
-    if (code == ATL_OK)
-        code = create_section(edit, SDN_VNETS, &atl_msg_sdn_v1_CreateVnetRequest, vnet, err);
-    return code != ATL_OK
-               ? code
-               : create_section(edit, SDN_SUBNETS, &atl_msg_sdn_v1_CreateSubnetRequest, subnet, err);
+    ATL_TRY(check_range(edit, &network, err));
+    ATL_TRY(create_section(edit, SDN_ZONES, &atl_msg_sdn_v1_CreateZoneRequest, zone, err));
+    ATL_TRY(create_section(edit, SDN_VNETS, &atl_msg_sdn_v1_CreateVnetRequest, vnet, err));
+    return create_section(edit, SDN_SUBNETS, &atl_msg_sdn_v1_CreateSubnetRequest, subnet, err);
 }
 
 static enum atl_code remove_network(struct sdn_config *config, const char *name, struct atl_arena *arena,
@@ -137,6 +133,6 @@ enum atl_code sdn_private_destroy(const struct sdn_private_edit *edit, const cha
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(edit->configs[1], name);
     if (vnet == NULL || strcmp(vnet->zone, name) != 0)
         return atl_fail(err, ATL_E_ABSENT, "name", "private network '%s' does not exist", name);
-    enum atl_code code = remove_network(edit->configs[0], name, edit->arena, err);
-    return code != ATL_OK ? code : remove_network(edit->configs[1], name, edit->arena, err);
+    ATL_TRY(remove_network(edit->configs[0], name, edit->arena, err));
+    return remove_network(edit->configs[1], name, edit->arena, err);
 }

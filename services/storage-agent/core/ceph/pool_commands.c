@@ -157,9 +157,7 @@ enum atl_code storage_ceph_plan_pool(const struct storage_ceph_facts *facts,
     for (size_t i = 0; !resumes && i < ATL_COUNT(pools); i++)
         if (storage_ceph_find_pool(facts, pools[i]) != NULL)
             return atl_fail(err, ATL_E_EXISTS, "name", "pool '%s' already exists", pools[i]);
-    const enum atl_code code = check_settings(facts, &settings, settings.size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_settings(facts, &settings, settings.size, err));
     allow_size(script, &settings);
     if (coding != NULL) {
         add_erasure_pool(script, names.data, names.profile, coding, settings);
@@ -223,10 +221,7 @@ enum atl_code storage_ceph_plan_pool_update(const struct storage_ceph_facts *fac
     drop_unchanged(pool, &settings);
     if (settings.has_size && atl_json_number(pool, "type") == ERASURE)
         return atl_fail(err, ATL_E_INVALID, "size", "size: that of an erasure-coded pool cannot change");
-    const enum atl_code code =
-        check_settings(facts, &settings, settings.has_size ? settings.size : old_size, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_settings(facts, &settings, settings.has_size ? settings.size : old_size, err));
     const uint32_t lacking = storage_ceph_count_pgs(facts, STORAGE_CEPH_PGS_DEGRADED);
     if (settings.has_size && settings.size < old_size && lacking > 0 && !request->force)
         return atl_fail(err, ATL_E_STATE, NULL,

@@ -233,9 +233,7 @@ enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
     job->fetch = pb_image_fetch_new(arena);
     pb_image_fetch_set_verb(job->fetch, "file");
     const char *file = is_template ? plan_template(offer, job, arena) : plan_image(offer, job, arena);
-    enum atl_code code = storage_upload_name(offer->content, file, &volume, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_upload_name(offer->content, file, &volume, err));
     job->volid = atl_arena_format(arena, "%s:%s", storage, volume.name);
     pb_image_download_job_set_if_exists(job, "keep");
     *ret_job = job;

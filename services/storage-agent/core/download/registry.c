@@ -159,9 +159,7 @@ static enum atl_code add_layer(json_object *layer, struct atl_arena *arena, stru
     struct storage_blob blob = {0};
     if (strstr(type, "foreign") != NULL || strstr(type, "nondistributable") != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the image has a layer that the registry does not hold");
-    enum atl_code code = read_blob(layer, arena, &blob, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_blob(layer, arena, &blob, err));
     for (size_t i = 0; i < manifest->count; i++)
         if (strcmp(manifest->blobs[i].digest, blob.digest) == 0)
             return ATL_OK;
@@ -183,10 +181,10 @@ static enum atl_code read_image(json_object *root, struct atl_arena *arena, stru
     if (count == 0 || count > STORAGE_LAYERS_MAX)
         return atl_fail(err, ATL_E_INVALID, NULL, "an image must have 1 to %d layers", STORAGE_LAYERS_MAX);
     manifest->blobs = atl_arena_array(arena, struct storage_blob, count + 1);
-    enum atl_code code = add_layer(config, arena, manifest, err);
-    for (size_t i = 0; code == ATL_OK && i < count; i++)
-        code = add_layer(json_object_array_get_idx(layers, i), arena, manifest, err);
-    return code;
+    ATL_TRY(add_layer(config, arena, manifest, err));
+    for (size_t i = 0; i < count; i++)
+        ATL_TRY(add_layer(json_object_array_get_idx(layers, i), arena, manifest, err));
+    return ATL_OK;
 }
 
 enum atl_code storage_manifest_read(const char *text, size_t length, const char *arch,
@@ -201,11 +199,12 @@ enum atl_code storage_manifest_read(const char *text, size_t length, const char 
         .media_type = is_docker ? docker_type : "application/vnd.oci.image.manifest.v1+json"};
     if (root == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the registry sent a manifest that is not JSON");
-    enum atl_code code = manifests != NULL ? select_platform(manifests, arch, arena, &manifest.selected, err)
-                                           : read_image(root, arena, &manifest, err);
-    if (code == ATL_OK)
-        *ret_manifest = manifest;
-    return code;
+    if (manifests != NULL)
+        ATL_TRY(select_platform(manifests, arch, arena, &manifest.selected, err));
+    else
+        ATL_TRY(read_image(root, arena, &manifest, err));
+    *ret_manifest = manifest;
+    return ATL_OK;
 }
 
 enum atl_code storage_image_config_check(const char *text, size_t length, const char *arch,

@@ -192,10 +192,9 @@ enum atl_code storage_sources_add(const struct storage_sources *sources,
         return atl_fail(err, ATL_E_EXISTS, "id", "source '%s' already exists", request->id);
     if (sources->section_count >= STORAGE_SOURCES_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "a cluster can have up to %d sources", STORAGE_SOURCES_MAX);
-    enum atl_code code = check_source(&source, err);
-    if (code == ATL_OK)
-        write_sources(sources, request->id, &source, arena, out);
-    return code;
+    ATL_TRY(check_source(&source, err));
+    write_sources(sources, request->id, &source, arena, out);
+    return ATL_OK;
 }
 
 static enum atl_code delete_settings(Atoll__Image__V1__SourceSettings *settings, const char *names,

@@ -190,8 +190,7 @@ static enum atl_code read_drives(const struct reader *r, struct atl_error *err)
 
 static enum atl_code read_nics(const struct reader *r, struct atl_error *err)
 {
-    enum atl_code code = ATL_OK;
-    for (uint32_t i = 0; code == ATL_OK && i < ATL_MACHINE_NICS_MAX; i++) {
+    for (uint32_t i = 0; i < ATL_MACHINE_NICS_MAX; i++) {
         const char *device = atl_arena_format(r->arena, "ethernet%" PRIu32, i);
         const char *given = value_of(r, device, "address");
         const char *generated = value_of(r, device, "generatedaddress");
@@ -202,9 +201,9 @@ static enum atl_code read_nics(const struct reader *r, struct atl_error *err)
             .mac = generated[0] == '\0' || (is_static && given[0] != '\0') ? given : generated,
             .network = network[0] != '\0' ? network : value_of(r, device, "dvs.portgroupid")};
         if (is_on(r, device, "present"))
-            code = atl_machine_add_nic(r->machine, nic, err);
+            ATL_TRY(atl_machine_add_nic(r->machine, nic, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 static void warn_if_present(const struct reader *r, const char *type, const char *device)
@@ -247,24 +246,19 @@ static enum atl_code read_system(const struct reader *r, struct atl_error *err)
     machine->has_secure_boot = is_on(r, "uefi.secureboot", "enabled");
     machine->memory_mib = DEFAULT_MEMORY_MIB;
     machine->processors = 1;
-    enum atl_code code = read_number(r, "memsize", &machine->memory_mib, err);
-    if (code == ATL_OK)
-        code = read_number(r, "numvcpus", &machine->processors, err);
-    return code == ATL_OK ? read_number(r, "cpuid.corespersocket", &machine->cores_per_socket, err) : code;
+    ATL_TRY(read_number(r, "memsize", &machine->memory_mib, err));
+    ATL_TRY(read_number(r, "numvcpus", &machine->processors, err));
+    return read_number(r, "cpuid.corespersocket", &machine->cores_per_socket, err);
 }
 
 enum atl_code storage_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
                                struct atl_error *err)
 {
     struct reader r = {.machine = machine, .arena = machine->arena};
-    enum atl_code code = read_settings(&r, bytes, size, err);
-    if (code == ATL_OK)
-        code = read_system(&r, err);
-    if (code == ATL_OK)
-        code = read_drives(&r, err);
-    if (code == ATL_OK)
-        code = read_nics(&r, err);
-    if (code == ATL_OK)
-        read_other_devices(&r);
-    return code;
+    ATL_TRY(read_settings(&r, bytes, size, err));
+    ATL_TRY(read_system(&r, err));
+    ATL_TRY(read_drives(&r, err));
+    ATL_TRY(read_nics(&r, err));
+    read_other_devices(&r);
+    return ATL_OK;
 }

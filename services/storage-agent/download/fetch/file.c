@@ -58,10 +58,8 @@ static enum atl_code expand_pattern(struct storage_fetch *fetch, const char **ur
     struct storage_response response;
     if (!fetch->job->is_pattern || strchr(pattern, '*') == NULL)
         return ATL_OK;
-    enum atl_code code = storage_fetch_text(fetch, (struct storage_request){.url = folder}, LISTING_MAX,
-                                            &html, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_fetch_text(fetch, (struct storage_request){.url = folder}, LISTING_MAX, &html, &response,
+                               err));
     const char *name = storage_listing_newest(html.data, pattern, &fetch->arena);
     if (name == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "%s lists no file like '%s'",
@@ -82,15 +80,12 @@ static enum atl_code read_checksum(struct storage_fetch *fetch, const char *file
     if (strstr(url, "://") == NULL)
         url =
             storage_url_join(folder, url[0] == '.' ? atl_arena_format(arena, "%s%s", name, url) : url, arena);
-    enum atl_code code = expand_pattern(fetch, &url, err);
-    if (code == ATL_OK)
-        code = storage_fetch_text(fetch, (struct storage_request){.url = url}, LISTING_MAX, &text, &response,
-                                  err);
-    if (code == ATL_OK)
-        code = storage_checksum_find(text.data, text.length, name, arena, ret_checksum, err);
-    if (code == ATL_OK)
-        storage_fetch_log(fetch, "read the checksum from %s", storage_url_public(url, arena));
-    return code;
+    ATL_TRY(expand_pattern(fetch, &url, err));
+    ATL_TRY(
+        storage_fetch_text(fetch, (struct storage_request){.url = url}, LISTING_MAX, &text, &response, err));
+    ATL_TRY(storage_checksum_find(text.data, text.length, name, arena, ret_checksum, err));
+    storage_fetch_log(fetch, "read the checksum from %s", storage_url_public(url, arena));
+    return ATL_OK;
 }
 
 /* --- the file --- */
@@ -142,11 +137,9 @@ enum atl_code storage_fetch_file(struct storage_fetch *fetch, struct atl_error *
     const char *expected = job->checksum;
     const char *got = NULL;
     _Atomic uint64_t written_bytes = 0;
-    enum atl_code code = expand_pattern(fetch, &url, err);
-    if (code == ATL_OK && job->checksums != NULL)
-        code = read_checksum(fetch, url, &expected, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(expand_pattern(fetch, &url, err));
+    if (job->checksums != NULL)
+        ATL_TRY(read_checksum(fetch, url, &expected, err));
     const struct storage_download download = {.request = {.url = url, .may_leave_tls = expected != NULL},
                                               .algorithm = find_algorithm(fetch, expected),
                                               .has_size = job->has_size_bytes,
@@ -158,8 +151,8 @@ enum atl_code storage_fetch_file(struct storage_fetch *fetch, struct atl_error *
         return atl_fail(err, ATL_E_INVALID, "checksum-algorithm", "checksum algorithm '%s' is not available",
                         job->algorithm);
     storage_fetch_log(fetch, "downloading %s", storage_url_public(url, &fetch->arena));
-    code = storage_fetch_transfer(fetch, &download, &got, err);
-    return code == ATL_OK && expected != NULL ? check_file(fetch, url, expected, got, err) : code;
+    ATL_TRY(storage_fetch_transfer(fetch, &download, &got, err));
+    return expected != NULL ? check_file(fetch, url, expected, got, err) : ATL_OK;
 }
 
 /* --- simplestreams --- */
@@ -171,14 +164,9 @@ enum atl_code storage_fetch_index(struct storage_fetch *fetch, struct atl_error 
     struct storage_response response;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const char *path = NULL;
-    enum atl_code code = storage_fetch_text(fetch, request, LISTING_MAX, &text, &response, err);
-    if (code == ATL_OK)
-        code = storage_streams_path(text.data, text.length, &fetch->arena, &path, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_fetch_text(fetch, request, LISTING_MAX, &text, &response, err));
+    ATL_TRY(storage_streams_path(text.data, text.length, &fetch->arena, &path, err));
     request.url = storage_url_join(fetch->job->url, path, &fetch->arena);
-    code = storage_fetch_text(fetch, request, STREAM_MAX, &text, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_fetch_text(fetch, request, STREAM_MAX, &text, &response, err));
     return storage_streams_read(text.data, text.length, &fetch->arena, &fetch->result.index, err);
 }

@@ -306,15 +306,14 @@ enum atl_code storage_fetch_request(struct storage_fetch *fetch, const struct st
                                     struct storage_response *ret_response, struct atl_error *err)
 {
     bool is_first_server = true;
-    enum atl_code code = follow_redirects(fetch, request, ret_response, &is_first_server, err);
-    if (code == ATL_OK && ret_response->status == 401 && ret_response->challenge != NULL && is_first_server &&
+    ATL_TRY(follow_redirects(fetch, request, ret_response, &is_first_server, err));
+    if (ret_response->status == 401 && ret_response->challenge != NULL && is_first_server &&
         request->login != NULL && request->login->renew != NULL) {
-        code = request->login->renew(request->login, ret_response->challenge, err);
-        if (code == ATL_OK)
-            code = follow_redirects(fetch, request, ret_response, &is_first_server, err);
+        ATL_TRY(request->login->renew(request->login, ret_response->challenge, err));
+        ATL_TRY(follow_redirects(fetch, request, ret_response, &is_first_server, err));
     }
-    if (code != ATL_OK || is_success(ret_response->status))
-        return code;
+    if (is_success(ret_response->status))
+        return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL, "%s answers with status %ld: %s",
                     storage_url_public(ret_response->url, &fetch->arena), ret_response->status,
                     explain_status(ret_response->status));

@@ -69,10 +69,8 @@ static enum atl_code answer_challenge(struct storage_login *login, const char *c
         return atl_fail(err, ATL_E_IO, NULL, "the registry names no token server with TLS");
     const char *url =
         token_url(registry, realm, storage_header_parameter(challenge, "service", &fetch->arena));
-    enum atl_code code = storage_fetch_text(fetch, (struct storage_request){.url = url, .login = &account},
-                                            TOKEN_MAX, &text, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_fetch_text(fetch, (struct storage_request){.url = url, .login = &account}, TOKEN_MAX,
+                               &text, &response, err));
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(text.data, text.length);
     const char *token = atl_json_text(answer, "token");
     if (token[0] == '\0')
@@ -208,8 +206,8 @@ static enum atl_code write_bytes(const void *bytes, size_t size, void *user, str
 static enum atl_code write_member(struct registry *registry, const char *name, const char *text, size_t size,
                                   struct atl_error *err)
 {
-    enum atl_code code = begin_member(registry, name, size, err);
-    return code == ATL_OK ? write_bytes(text, size, registry, err) : code;
+    ATL_TRY(begin_member(registry, name, size, err));
+    return write_bytes(text, size, registry, err);
 }
 
 static const char *blob_path(const struct registry *registry, const char *digest)
@@ -244,18 +242,15 @@ static enum atl_code read_manifest(struct registry *registry, struct atl_buf *te
     const char *tag = registry->reference.tag != NULL ? registry->reference.tag : "latest";
     for (int depth = 0; depth < NESTING_MAX; depth++) {
         struct storage_response response;
-        enum atl_code code =
-            read_document(registry, url_of(registry, "manifests", digest != NULL ? digest : tag),
-                          STORAGE_MANIFEST_MAX, text, &response, err);
-        if (code == ATL_OK)
-            code = check_digest(digest_of(fetch, text), digest, err);
-        if (code == ATL_OK)
-            code = storage_manifest_read(text->data, text->length, fetch->job->arch, &fetch->arena,
-                                         ret_manifest, err);
-        if (code == ATL_OK && depth == 0)
+        ATL_TRY(read_document(registry, url_of(registry, "manifests", digest != NULL ? digest : tag),
+                              STORAGE_MANIFEST_MAX, text, &response, err));
+        ATL_TRY(check_digest(digest_of(fetch, text), digest, err));
+        ATL_TRY(storage_manifest_read(text->data, text->length, fetch->job->arch, &fetch->arena, ret_manifest,
+                                      err));
+        if (depth == 0)
             storage_fetch_log(fetch, "%s has the digest %s", fetch->job->reference, digest_of(fetch, text));
-        if (code != ATL_OK || ret_manifest->selected.digest == NULL)
-            return code;
+        if (ret_manifest->selected.digest == NULL)
+            return ATL_OK;
         digest = ret_manifest->selected.digest;
     }
     return atl_fail(err, ATL_E_INVALID, NULL, "the image has more than %d levels of indexes",
@@ -274,11 +269,9 @@ static enum atl_code write_index(struct registry *registry, const struct storage
         "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":\"%s\",\"digest\":\"%s\",\"size\":%zu,"
         "\"annotations\":{\"org.opencontainers.image.ref.name\":\"%s\"}}]}",
         manifest->media_type, digest, text->length, fetch->job->reference);
-    enum atl_code code = write_member(registry, "oci-layout", layout, strlen(layout), err);
-    if (code == ATL_OK)
-        code = write_member(registry, "index.json", index, strlen(index), err);
-    return code == ATL_OK ? write_member(registry, blob_path(registry, digest), text->data, text->length, err)
-                          : code;
+    ATL_TRY(write_member(registry, "oci-layout", layout, strlen(layout), err));
+    ATL_TRY(write_member(registry, "index.json", index, strlen(index), err));
+    return write_member(registry, blob_path(registry, digest), text->data, text->length, err);
 }
 
 static enum atl_code write_config(struct registry *registry, const struct storage_blob *blob,
@@ -286,15 +279,11 @@ static enum atl_code write_config(struct registry *registry, const struct storag
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct storage_response response;
-    enum atl_code code = read_document(registry, url_of(registry, "blobs", blob->digest),
-                                       STORAGE_MANIFEST_MAX, &text, &response, err);
-    if (code == ATL_OK)
-        code = check_digest(digest_of(registry->fetch, &text), blob->digest, err);
-    if (code == ATL_OK)
-        code = storage_image_config_check(text.data, text.length, registry->fetch->job->arch, err);
-    return code == ATL_OK
-               ? write_member(registry, blob_path(registry, blob->digest), text.data, text.length, err)
-               : code;
+    ATL_TRY(read_document(registry, url_of(registry, "blobs", blob->digest), STORAGE_MANIFEST_MAX, &text,
+                          &response, err));
+    ATL_TRY(check_digest(digest_of(registry->fetch, &text), blob->digest, err));
+    ATL_TRY(storage_image_config_check(text.data, text.length, registry->fetch->job->arch, err));
+    return write_member(registry, blob_path(registry, blob->digest), text.data, text.length, err);
 }
 
 static enum atl_code write_layers(struct registry *registry, const struct storage_manifest *manifest,
@@ -308,7 +297,8 @@ static enum atl_code write_layers(struct registry *registry, const struct storag
                                         .user = registry};
     for (size_t i = 1; i < manifest->count; i++)
         download.total_bytes += manifest->blobs[i].size_bytes;
-    enum atl_code code = storage_fetch_check_space(fetch, download.total_bytes, err);
+    ATL_TRY(storage_fetch_check_space(fetch, download.total_bytes, err));
+    enum atl_code code = ATL_OK;
     for (size_t i = 1; code == ATL_OK && i < manifest->count; i++) {
         const struct storage_blob *blob = &manifest->blobs[i];
         const char *got = NULL;
@@ -331,14 +321,12 @@ static enum atl_code write_archive(struct registry *registry, const struct stora
     if (archive_write_set_format_pax_restricted(registry->out) != ARCHIVE_OK ||
         archive_write_open_fd(registry->out, STORAGE_FETCH_OUTPUT_FD) != ARCHIVE_OK)
         return fail_archive(registry, err);
-    enum atl_code code = write_index(registry, manifest, text, err);
-    if (code == ATL_OK)
-        code = write_config(registry, &manifest->blobs[0], err);
-    if (code == ATL_OK)
-        code = write_layers(registry, manifest, err);
-    if (code == ATL_OK && archive_write_close(registry->out) != ARCHIVE_OK)
+    ATL_TRY(write_index(registry, manifest, text, err));
+    ATL_TRY(write_config(registry, &manifest->blobs[0], err));
+    ATL_TRY(write_layers(registry, manifest, err));
+    if (archive_write_close(registry->out) != ARCHIVE_OK)
         return fail_archive(registry, err);
-    return code;
+    return ATL_OK;
 }
 
 enum atl_code storage_fetch_pull(struct storage_fetch *fetch, struct atl_error *err)
@@ -346,13 +334,10 @@ enum atl_code storage_fetch_pull(struct storage_fetch *fetch, struct atl_error *
     struct registry registry;
     struct storage_manifest manifest = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    enum atl_code code = open_registry(fetch, &registry, err);
-    if (code == ATL_OK)
-        code = read_manifest(&registry, &text, &manifest, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_registry(fetch, &registry, err));
+    ATL_TRY(read_manifest(&registry, &text, &manifest, err));
     registry.out = archive_write_new();
-    code = write_archive(&registry, &manifest, &text, err);
+    enum atl_code code = write_archive(&registry, &manifest, &text, err);
     if (code != ATL_OK)
         (void)archive_write_fail(registry.out); /* or it would fill the open member with zeroes */
     (void)archive_write_free(registry.out);

@@ -75,17 +75,17 @@ static enum atl_code begin_whole(struct transfer *transfer, const struct storage
     const struct storage_download *download = transfer->download;
     transfer->total_bytes = response->length > 0 ? (uint64_t)response->length : download->size_bytes;
     transfer->validator = response->validator;
-    enum atl_code code = check_size(transfer, transfer->total_bytes, err);
-    if (code != ATL_OK || transfer->done_bytes == 0)
-        return code;
+    ATL_TRY(check_size(transfer, transfer->total_bytes, err));
+    if (transfer->done_bytes == 0)
+        return ATL_OK;
     storage_fetch_log(transfer->fetch, "the server sends the file from its beginning");
     if (download->restart == NULL) {
         transfer->repeated_bytes = transfer->done_bytes;
         return ATL_OK;
     }
     transfer->done_bytes = 0;
-    code = download->restart(download->user, err);
-    return code == ATL_OK ? start_digest(transfer, err) : code;
+    ATL_TRY(download->restart(download->user, err));
+    return start_digest(transfer, err);
 }
 
 static enum atl_code consume(const struct storage_response *response, const void *bytes, size_t size,

@@ -13,9 +13,7 @@ enum atl_code storage_reader_open_disk(struct storage_reader *reader,
     struct storage_reader_disk disk = {.file = file};
     const char *label = storage_esxi_file_label(file, &reader->arena);
     struct atl_error cause = {0};
-    const enum atl_code code = storage_reader_get(reader, file, &request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_reader_get(reader, file, &request, err));
     if (storage_descriptor_read(text.data, text.length, &reader->arena, &disk.descriptor, &cause) != ATL_OK)
         return atl_fail(err, cause.code, NULL, "'%s': %s", label, cause.text);
     disk.flat = storage_esxi_file_resolve(file, disk.descriptor.flat_file, &reader->arena);
@@ -31,9 +29,7 @@ enum atl_code storage_reader_read_disk(struct storage_reader *reader, const stru
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_reader_request request = {.offset = offset, .size = size, .answer = data};
-    const enum atl_code code = storage_reader_get(reader, disk->flat, &request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_reader_get(reader, disk->flat, &request, err));
     const char *label = storage_esxi_file_label(disk->flat, &arena);
     if (request.status != 206 || request.file_bytes == 0)
         return atl_fail(err, ATL_E_IO, NULL, "the server does not send the requested part of '%s'", label);
@@ -53,11 +49,8 @@ enum atl_code storage_reader_disks(struct storage_reader *reader, struct atl_err
     for (size_t i = 0; i < reader->job->n_files; i++) {
         Atoll__Storage__V1__EsxiFile *file = reader->job->files[i];
         struct storage_reader_disk disk = {0};
-        enum atl_code code = storage_reader_open_disk(reader, file, &disk, err);
-        if (code == ATL_OK)
-            code = storage_reader_read_disk(reader, &disk, 0, STORAGE_SECTOR, &sector, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_reader_open_disk(reader, file, &disk, err));
+        ATL_TRY(storage_reader_read_disk(reader, &disk, 0, STORAGE_SECTOR, &sector, err));
         pb_storage_esxi_file_set_size_bytes(file, disk.descriptor.size_bytes);
         pb_storage_reader_result_add_files(&reader->result, &reader->arena, NULL, file);
     }

@@ -55,7 +55,8 @@ enum atl_code storage_reader_list(struct storage_reader *reader, struct atl_erro
     struct atl_arena *arena = &reader->arena;
     const struct datacenter *datacenter = NULL;
     size_t capacity = 0;
-    enum atl_code code = list_datacenters(reader, &datacenter, err);
+    ATL_TRY(list_datacenters(reader, &datacenter, err));
+    enum atl_code code = ATL_OK;
     for (; code == ATL_OK && datacenter->id != NULL; datacenter++) {
         const struct storage_reader_query query = {datacenter->id, "VirtualMachine",
                                                    PATHS("name", "config.files.vmPathName",
@@ -90,9 +91,7 @@ struct machine_op {
 
 static enum atl_code find_datacenter(struct machine_op *op, struct atl_error *err)
 {
-    const enum atl_code code = list_datacenters(op->reader, &op->datacenter, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(list_datacenters(op->reader, &op->datacenter, err));
     for (; op->datacenter->id != NULL; op->datacenter++)
         if (strcmp(op->datacenter->path, op->file->datacenter) == 0)
             return ATL_OK;
@@ -106,15 +105,15 @@ static enum atl_code read_power_state(struct machine_op *op, struct atl_error *e
     const struct storage_reader_query query = {op->datacenter->id, "VirtualMachine",
                                                PATHS("config.files.vmPathName", "runtime.powerState")};
     struct storage_soap_objects machines = {0};
-    const enum atl_code code = storage_reader_retrieve(op->reader, &query, &machines, err);
-    for (size_t i = 0; code == ATL_OK && i < machines.count; i++) {
+    ATL_TRY(storage_reader_retrieve(op->reader, &query, &machines, err));
+    for (size_t i = 0; i < machines.count; i++) {
         const Atoll__Storage__V1__EsxiFile *file = file_of(op->datacenter, machines.items[i], arena);
         const char *state = storage_soap_property(machines.items[i], "runtime.powerState", arena);
         if (file != NULL && strcmp(file->datastore, op->file->datastore) == 0 &&
             strcmp(file->path, op->file->path) == 0 && strcmp(state, "poweredOff") != 0)
             atl_machine_warn(&op->machine, "guest-is-running", NULL, state);
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code read_settings(struct machine_op *op, struct atl_error *err)
@@ -122,9 +121,9 @@ static enum atl_code read_settings(struct machine_op *op, struct atl_error *err)
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct storage_reader_request request = {.size = STORAGE_VMX_MAX, .answer = &text};
     struct atl_error cause = {0};
-    const enum atl_code code = storage_reader_get(op->reader, op->file, &request, err);
-    if (code != ATL_OK || storage_vmx_read(text.data, text.length, &op->machine, &cause) == ATL_OK)
-        return code;
+    ATL_TRY(storage_reader_get(op->reader, op->file, &request, err));
+    if (storage_vmx_read(text.data, text.length, &op->machine, &cause) == ATL_OK)
+        return ATL_OK;
     return atl_fail(err, cause.code, NULL, "'%s': %s", storage_esxi_file_label(op->file, &op->reader->arena),
                     cause.text);
 }
@@ -134,11 +133,8 @@ static enum atl_code name_datastore(struct machine_op *op, Atoll__Storage__V1__E
                                     struct atl_error *err)
 {
     const struct storage_reader_query query = {op->datacenter->id, "Datastore", PATHS("name", "summary.url")};
-    const enum atl_code code = op->datastores.count == 0
-                                   ? storage_reader_retrieve(op->reader, &query, &op->datastores, err)
-                                   : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (op->datastores.count == 0)
+        ATL_TRY(storage_reader_retrieve(op->reader, &query, &op->datastores, err));
     const char *name = storage_soap_datastore_name(&op->datastores, file->datastore, &op->reader->arena);
     if (name == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL,
@@ -166,12 +162,10 @@ enum atl_code storage_reader_machine(struct storage_reader *reader, struct atl_e
 {
     struct machine_op op = {
         .reader = reader, .file = reader->job->files[0], .machine = {.arena = &reader->arena}};
-    enum atl_code code = find_datacenter(&op, err);
-    if (code == ATL_OK)
-        code = read_power_state(&op, err);
-    if (code == ATL_OK)
-        code = read_settings(&op, err);
-    for (size_t i = 0; code == ATL_OK && i < op.machine.disk_count; i++)
-        code = locate_disk(&op, &op.machine.disks[i], err);
-    return code == ATL_OK ? atl_machine_translate(&op.machine, "esxi", &reader->result.metadata, err) : code;
+    ATL_TRY(find_datacenter(&op, err));
+    ATL_TRY(read_power_state(&op, err));
+    ATL_TRY(read_settings(&op, err));
+    for (size_t i = 0; i < op.machine.disk_count; i++)
+        ATL_TRY(locate_disk(&op, &op.machine.disks[i], err));
+    return atl_machine_translate(&op.machine, "esxi", &reader->result.metadata, err);
 }

@@ -24,11 +24,9 @@ static enum atl_code read_machine(struct storage_reader *reader, uint64_t offset
     if (count != (ssize_t)length)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the file: %s",
                         strerror(count < 0 ? errno : ENODATA));
-    enum atl_code code = atl_xml_read(text, length, &reader->arena, &envelope, err);
-    if (code == ATL_OK)
-        code = atl_ovf_read(envelope, &machine, err);
-    return code == ATL_OK ? atl_machine_translate(&machine, reader->job->verb, &reader->result.metadata, err)
-                          : code;
+    ATL_TRY(atl_xml_read(text, length, &reader->arena, &envelope, err));
+    ATL_TRY(atl_ovf_read(envelope, &machine, err));
+    return atl_machine_translate(&machine, reader->job->verb, &reader->result.metadata, err);
 }
 
 static uint64_t package_bytes(void)
@@ -101,18 +99,13 @@ enum atl_code storage_reader_ova(struct storage_reader *reader, struct atl_error
     ATL_CLEANUP(free_archive) struct archive *archive = archive_read_new();
     const uint64_t size = package_bytes();
     struct atl_error cause = {0};
-    enum atl_code code = check_head(err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(check_head(err));
     if (archive_read_support_format_tar(archive) != ARCHIVE_OK ||
         archive_read_open_fd(archive, PACKAGE_FD, BLOCK_BYTES) != ARCHIVE_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive is damaged at its beginning");
-    code = read_members(reader, archive, size, err);
-    if (code == ATL_OK)
-        code = storage_members_finish(&reader->result, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(read_members(reader, archive, size, err));
+    ATL_TRY(storage_members_finish(&reader->result, err));
     const Atoll__Storage__V1__ArchiveMember *ovf = reader->result.members[0];
-    code = read_machine(reader, ovf->offset, ovf->size_bytes, &cause);
+    enum atl_code code = read_machine(reader, ovf->offset, ovf->size_bytes, &cause);
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s: %s", ovf->name, cause.text);
 }

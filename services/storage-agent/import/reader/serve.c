@@ -95,9 +95,7 @@ static enum atl_code open_disks(struct serve_op *op, struct atl_error *err)
         .exports = exports, .export_count = count, .read = read_export, .context = op};
     for (size_t i = 0; i < count; i++) {
         const Atoll__Storage__V1__EsxiFile *file = reader->job->files[i];
-        const enum atl_code code = storage_reader_open_disk(reader, file, &op->disks[i], err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_reader_open_disk(reader, file, &op->disks[i], err));
         if (op->disks[i].descriptor.size_bytes != file->size_bytes)
             return atl_fail(err, ATL_E_CONFLICT, NULL, "the size of '%s' has just changed; try again",
                             storage_esxi_file_label(file, &reader->arena));
@@ -120,16 +118,18 @@ static enum atl_code serve_until_closed(struct serve_op *op, struct atl_error *e
     socklen_t size = sizeof listens;
     if (getsockopt(SOCKET_FD, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) != 0)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import has no socket: %s", strerror(errno));
-    enum atl_code code = listens ? ATL_OK : atl_nbd_server_add(&op->server, SOCKET_FD, err);
-    while (code == ATL_OK) {
+    if (!listens)
+        ATL_TRY(atl_nbd_server_add(&op->server, SOCKET_FD, err));
+    while (true) {
         struct pollfd fds[] = {{.fd = CONTROL_FD, .events = POLLIN}, {.fd = SOCKET_FD, .events = POLLIN}};
         if (poll(fds, listens ? 2 : 1, -1) < 0 && errno != EINTR)
             return atl_fail(err, ATL_E_IO, NULL, "cannot wait for QEMU: %s", strerror(errno));
         if (fds[0].revents != 0)
             return ATL_OK;
-        code = fds[1].revents != 0 ? accept_connection(op, err) : ATL_OK;
+        if (fds[1].revents != 0)
+            ATL_TRY(accept_connection(op, err));
     }
-    return code;
+    return ATL_OK;
 }
 
 /* The machine may have run briefly between two requests. */
@@ -138,9 +138,7 @@ static enum atl_code check_unchanged(const struct serve_op *op, struct atl_error
     for (size_t i = 0; i < op->server.export_count; i++) {
         const struct storage_reader_disk *before = &op->disks[i];
         struct storage_reader_disk now = {0};
-        const enum atl_code code = storage_reader_open_disk(op->reader, before->file, &now, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(storage_reader_open_disk(op->reader, before->file, &now, err));
         if (strcmp(now.descriptor.content_id, before->descriptor.content_id) != 0)
             return atl_fail(err, ATL_E_CONFLICT, NULL,
                             "'%s' was changed during the import; keep its machine off",
@@ -154,11 +152,9 @@ enum atl_code storage_reader_serve(struct storage_reader *reader, struct atl_err
     static struct serve_op op = {.lock = PTHREAD_MUTEX_INITIALIZER}; /* the threads outlive this function */
     char mark = 0;
     op.reader = reader;
-    enum atl_code code = open_disks(&op, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(open_disks(&op, err));
     reader->is_patient = true;
-    code = serve_until_closed(&op, err);
+    enum atl_code code = serve_until_closed(&op, err);
     atomic_store(&reader->is_ending, true);
     (void)pthread_mutex_lock(&op.lock); /* until the process ends */
     atomic_store(&reader->is_ending, false);

@@ -17,9 +17,7 @@ static enum atl_code call(struct storage_reader *reader, const struct storage_so
                                              .size = ATL_XML_MAX_BYTES,
                                              .answer = &answer};
     const struct atl_xml *envelope = NULL;
-    const enum atl_code code = storage_reader_send(reader, &request, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_reader_send(reader, &request, err));
     if (atl_xml_read(answer.data, answer.length, &reader->arena, &envelope, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL,
                         "'%s' is neither an ESXi host nor a vCenter: %s got status %ld and no SOAP",
@@ -32,9 +30,7 @@ enum atl_code storage_reader_status(struct storage_reader *reader, struct atl_er
     static const struct storage_soap_call soap = {"RetrieveServiceContent", "ServiceInstance",
                                                   "ServiceInstance", NULL};
     const struct atl_xml *response = NULL;
-    const enum atl_code code = call(reader, &soap, &response, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(call(reader, &soap, &response, err));
     const struct atl_xml *content = atl_xml_child(response, "returnval");
     reader->root_folder = atl_xml_child_text(content, "rootFolder", &reader->arena);
     reader->session_manager = atl_xml_child_text(content, "sessionManager", &reader->arena);
@@ -73,16 +69,14 @@ enum atl_code storage_reader_login(struct storage_reader *reader, struct atl_err
         return atl_fail(err, ATL_E_INVALID, server->username == NULL ? "username" : "password",
                         "the storage needs a user name and a password");
     end_session(reader);
-    enum atl_code code = reader->session_manager == NULL ? storage_reader_status(reader, err) : ATL_OK;
-    if (code != ATL_OK)
-        return code;
+    if (reader->session_manager == NULL)
+        ATL_TRY(storage_reader_status(reader, err));
     const struct storage_soap_call soap = {
         "Login", "SessionManager", reader->session_manager,
         storage_soap_login(server->username, server->password, &reader->arena)};
-    code = call(reader, &soap, &response, err);
-    if (code == ATL_OK)
-        reader->logged_in_at = atl_clock_monotonic();
-    return code;
+    ATL_TRY(call(reader, &soap, &response, err));
+    reader->logged_in_at = atl_clock_monotonic();
+    return ATL_OK;
 }
 
 /* --- the inventory --- */
@@ -94,9 +88,7 @@ static enum atl_code read_pages(struct storage_reader *reader, const char *argum
                                      arguments};
     for (int page = 0; page < PAGES_MAX; page++) {
         const struct atl_xml *response = NULL;
-        const enum atl_code code = call(reader, &soap, &response, err);
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(call(reader, &soap, &response, err));
         const char *token = storage_soap_add_objects(objects, response, &reader->arena);
         if (token[0] == '\0')
             return ATL_OK;
@@ -113,18 +105,14 @@ static enum atl_code retrieve_once(struct storage_reader *reader, const struct s
 {
     struct atl_arena *arena = &reader->arena;
     const struct atl_xml *response = NULL;
-    enum atl_code code = storage_reader_login(reader, err);
-    if (code != ATL_OK)
-        return code;
+    ATL_TRY(storage_reader_login(reader, err));
     const char *arguments = query->datacenter != NULL
                                 ? storage_soap_view("Datacenter", query->datacenter, query->type, arena)
                                 : storage_soap_view("Folder", reader->root_folder, query->type, arena);
-    code = call(
+    ATL_TRY(call(
         reader,
         &(struct storage_soap_call){"CreateContainerView", "ViewManager", reader->view_manager, arguments},
-        &response, err);
-    if (code != ATL_OK)
-        return code;
+        &response, err));
     const char *view = atl_xml_child_text(response, "returnval", arena);
     return read_pages(reader, storage_soap_retrieve(view, query->type, query->paths, arena), objects, err);
 }
@@ -167,8 +155,8 @@ static enum atl_code check_status(long status, const char *label, struct atl_err
 static enum atl_code get_once(struct storage_reader *reader, struct storage_reader_request *request,
                               struct atl_error *err)
 {
-    const enum atl_code code = storage_reader_login(reader, err);
-    return code == ATL_OK ? storage_reader_send(reader, request, err) : code;
+    ATL_TRY(storage_reader_login(reader, err));
+    return storage_reader_send(reader, request, err);
 }
 
 enum atl_code storage_reader_get(struct storage_reader *reader, const Atoll__Storage__V1__EsxiFile *file,

@@ -42,10 +42,10 @@ static enum atl_code create_key(struct join_op *join_op, struct atl_error *err)
     char *path ATL_FREE_AT_EXIT = atl_format("%s/bus.key", dir);
     if (mkdir(dir, 0750) != 0 && errno != EEXIST)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", dir, strerror(errno));
-    enum atl_code code = atl_bus_key(path, key, err);
-    for (size_t i = 0; i < sizeof key && code == ATL_OK; i++)
+    ATL_TRY(atl_bus_key(path, key, err));
+    for (size_t i = 0; i < sizeof key; i++)
         (void)snprintf(join_op->key + 2 * i, 3, "%02x", key[i]);
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code request_admission(const struct join_op *join_op, struct json_object **ret_data,
