@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import glob
+import hashlib
 import json
 import os
 import signal
@@ -9,9 +10,11 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any, TextIO
 
 from . import debian, lab_image
+from .paths import TOP
 
 # On a busy host, an emulated machine misses systemd's limits of 90 s. The security module `bpf` only slows the boot.
 # TCG translates a library again for each address, so random addresses double the time that a program needs to start.
@@ -315,9 +318,23 @@ def free_port() -> int:
     raise MachineError("no free ports on 127.0.0.1")
 
 
+def describe_inputs(build_dir: str) -> str:
+    """Returns a digest that changes with each source of the packages, and with each program."""
+    sources = lab_image.run("git", "-C", TOP, "ls-files", "-z", "--cached", "--others", "--exclude-standard", ":!tests")
+    paths = [*(os.path.join(TOP, name) for name in sources.split("\0") if name), *sorted(glob.glob(f"{build_dir}/bin/*"))]
+    times = [(path, os.stat(path).st_mtime_ns) for path in paths if os.path.exists(path)]
+    return hashlib.sha256(repr(times).encode()).hexdigest()
+
+
 def packages(build_dir: str) -> dict[str, str]:
-    """Rebuilds the Debian packages and returns {name: file}."""
-    for path in glob.glob(os.path.join(build_dir, "*.deb")):
+    """Builds the Debian packages unless they are current, and returns {name: file}."""
+    stamp = Path(build_dir, "packages.stamp")
+    old = glob.glob(os.path.join(build_dir, "*.deb"))
+    if old and stamp.exists() and stamp.read_text(encoding="ascii") == describe_inputs(build_dir):
+        return debian.package_files(build_dir)
+    stamp.unlink(missing_ok=True)
+    for path in old:
         os.unlink(path)
     lab_image.run("cpack", "-G", "DEB", cwd=build_dir)
+    stamp.write_text(describe_inputs(build_dir), encoding="ascii")
     return debian.package_files(build_dir)
