@@ -25,7 +25,7 @@ struct atl_file_stream *atl_file_stream_new(int fd)
 
 static enum atl_code fail_broken(struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_UNAVAILABLE, NULL, ATL_FILE_STREAM_ENDED);
+    return atl_fail_for(err, ATL_REASON_STREAM_ENDED, NULL, ATL_FILE_STREAM_ENDED);
 }
 
 static enum atl_code read_stream(void *user, uint64_t offset, void *bytes, size_t size, struct atl_error *err)

@@ -6,6 +6,7 @@
 #include "bus/internal.h"
 #include "bus/packed.h"
 #include "pure/newer.h"
+#include "pure/reason.h"
 
 /* --- finishing --- */
 
@@ -170,6 +171,8 @@ static void fill_errors(struct atl_reply *reply, const struct atl_rpc *rpc, cons
         (void)atl_fail(&reply->error, reply->code, header->field, "%s", header->message);
     else
         (void)atl_fail(&reply->error, reply->code, header->field, "%s", atl_code_to_text(reply->code));
+    reply->error.reason = header->has_reason ? atl_reason_from_number(header->reason)
+                                             : atl_reason_from_text(reply->code, reply->error.text);
     if (atl_newer_name(rpc->input, reply->error.field, newer))
         (void)atl_copy(reply->error.field, sizeof reply->error.field, newer);
     if (header->n_errors == 0)

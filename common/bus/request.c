@@ -60,6 +60,7 @@ static void pack_error(struct atl_bus *bus, const atl_bus_header *start, const s
     set_revision(bus, &reply, &revision);
     pb_bus_header_set_field(&reply, error->field[0] != '\0' ? error->field : NULL);
     pb_bus_header_set_message(&reply, error->text);
+    pb_bus_header_set_reason(&reply, error->reason);
     reply.has_not_executed = reply.not_executed;
     for (size_t i = 0; fields != NULL && i < fields->count; i++) {
         items[i] = pb_bus_field_error();
@@ -363,8 +364,8 @@ static enum atl_code authorize_or_wait(struct atl_request *request, struct atl_e
     if (code != ATL_E_CONFLICT || guard->frozen == NULL || !guard->frozen(guard->self))
         return code;
     if (request->method->rpc->verb != ATL_GET)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
-                        "the cluster has no quorum: the configuration can be read, not changed");
+        return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
+                            "the cluster has no quorum: the configuration can be read, not changed");
     code = authorize_request(request, err);
     if (code != ATL_E_CONFLICT)
         return code;

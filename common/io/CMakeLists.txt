@@ -3,7 +3,7 @@ pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
 # when it configures again, which would rebuild everything.
 set_target_properties(PkgConfig::ZMQ PROPERTIES INTERFACE_INCLUDE_DIRECTORIES "" INTERFACE_COMPILE_OPTIONS "")
 # The folders bus, task and service add their files to this library.
-atl_library(atl_io log.c loop_zmq.c LIBS atl_os atl_upid atl_pure atl_proto PkgConfig::ZMQ)
+atl_library(atl_io log.c loop_zmq.c LIBS atl_os atl_pure atl_proto PkgConfig::ZMQ)
 # A separate library, for programs that do not link ZeroMQ.
 find_package(Threads REQUIRED)
 atl_library(atl_os fs.c descriptors.c handover.c lazy.c loop.c pool.c process.c random.c scheduler.c thread.c wait.c zone.c

@@ -25,6 +25,36 @@ static const char *const code_names[ATL_CODES] = {
     [ATL_E_UNAUTHENTICATED] = "UNAUTHENTICATED",
 };
 
+static const enum atl_code reason_codes[ATL_REASONS] = {
+    [ATL_REASON_NO_QUORUM] = ATL_E_UNAVAILABLE,
+    [ATL_REASON_DIGEST_CHANGED] = ATL_E_CONFLICT,
+    [ATL_REASON_CHANGE_IN_PROGRESS] = ATL_E_CONFLICT,
+    [ATL_REASON_DISK_IS_OSD] = ATL_E_CONFLICT,
+    [ATL_REASON_POSTPONED] = ATL_E_CONFLICT,
+    [ATL_REASON_HOTPLUG_REFUSED] = ATL_E_STATE,
+    [ATL_REASON_WRONG_PASSWORD] = ATL_E_UNAUTHENTICATED,
+    [ATL_REASON_STREAM_ENDED] = ATL_E_UNAVAILABLE,
+    [ATL_REASON_VM_IS_LOCKED] = ATL_E_STATE,
+    [ATL_REASON_CT_IS_LOCKED] = ATL_E_STATE,
+    [ATL_REASON_GUEST_MIGRATES] = ATL_E_STATE,
+    [ATL_REASON_GUEST_IS_IMPORTED] = ATL_E_STATE,
+    [ATL_REASON_VM_HIBERNATES] = ATL_E_STATE,
+    [ATL_REASON_CT_IS_MOUNTED] = ATL_E_STATE,
+    [ATL_REASON_VM_RUNS] = ATL_E_STATE,
+    [ATL_REASON_CT_RUNS] = ATL_E_STATE,
+    [ATL_REASON_GUEST_IS_PROTECTED] = ATL_E_STATE,
+    [ATL_REASON_NO_GUEST_AGENT] = ATL_E_STATE,
+    [ATL_REASON_NO_SUCH_GUEST] = ATL_E_ABSENT,
+    [ATL_REASON_NEEDS_SYS_MODIFY] = ATL_E_DENIED,
+    [ATL_REASON_ABSENT] = ATL_E_ABSENT,
+    [ATL_REASON_EXISTS] = ATL_E_EXISTS,
+};
+
+struct cause {
+    enum atl_code code;
+    enum atl_reason reason;
+};
+
 static void replace_control_bytes(char *text)
 {
     for (; *text != '\0'; text++)
@@ -32,23 +62,66 @@ static void replace_control_bytes(char *text)
             *text = '?';
 }
 
-#undef atl_fail /* a macro in the path analyses */
-enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...)
+ATL_PRINTF(4, 0)
+static enum atl_code fill_error(struct atl_error *err, struct cause cause, const char *field,
+                                const char *format, va_list args)
 {
-    atl_assert(code > ATL_OK);
-    atl_assert(code < ATL_CODES);
+    atl_assert(cause.code > ATL_OK);
+    atl_assert(cause.code < ATL_CODES);
     if (err == NULL)
-        return code;
-    struct atl_error result = {.code = code};
+        return cause.code;
+    struct atl_error result = {.code = cause.code, .reason = cause.reason};
     if (field != NULL)
         (void)atl_copy(result.field, sizeof result.field, field);
-    va_list args;
-    va_start(args, format);
     (void)vsnprintf(result.text, sizeof result.text, format, args);
-    va_end(args);
     replace_control_bytes(result.text);
     *err = result; /* only now: format arguments may point into *err */
-    return code;
+    return cause.code;
+}
+
+/* These are macros in the path analyses. */
+#undef atl_fail
+#undef atl_fail_for
+
+enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    const enum atl_code result = fill_error(err, (struct cause){code, ATL_REASON_NONE}, field, format, args);
+    va_end(args);
+    return result;
+}
+
+enum atl_code atl_fail_for(struct atl_error *err, enum atl_reason reason, const char *field,
+                           const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    const enum atl_code result =
+        fill_error(err, (struct cause){atl_reason_code(reason), reason}, field, format, args);
+    va_end(args);
+    return result;
+}
+
+enum atl_code atl_fail_from(struct atl_error *err, const struct atl_error *cause, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    const enum atl_code result =
+        fill_error(err, (struct cause){cause->code, cause->reason}, NULL, format, args);
+    va_end(args);
+    return result;
+}
+
+enum atl_code atl_reason_code(enum atl_reason reason)
+{
+    atl_assert(reason > ATL_REASON_NONE && reason < ATL_REASONS);
+    return reason_codes[reason];
+}
+
+enum atl_reason atl_reason_from_number(uint64_t number)
+{
+    return number < ATL_REASONS ? (enum atl_reason)number : ATL_REASON_NONE;
 }
 
 const char *atl_code_to_text(enum atl_code code)

@@ -26,10 +26,42 @@ enum atl_code {
     ATL_CODES = 17,
 };
 
+/*
+ * A reason refines a code, for callers that treat one cause differently. Never decide by the text of an
+ * error. The numbers travel on the bus and stand in the files of tasks, so add new ones at the end.
+ */
+enum atl_reason {
+    ATL_REASON_NONE = 0,
+    ATL_REASON_NO_QUORUM = 1, /* config-store has changed nothing */
+    ATL_REASON_DIGEST_CHANGED = 2,
+    ATL_REASON_CHANGE_IN_PROGRESS = 3, /* storage-worker still works on an earlier request */
+    ATL_REASON_DISK_IS_OSD = 4,
+    ATL_REASON_POSTPONED = 5,       /* a replication run gave way to another operation */
+    ATL_REASON_HOTPLUG_REFUSED = 6, /* the change is pending */
+    ATL_REASON_WRONG_PASSWORD = 7,  /* or an unknown user */
+    ATL_REASON_STREAM_ENDED = 8,    /* the other end of a stream of files has failed */
+    ATL_REASON_VM_IS_LOCKED = 9,
+    ATL_REASON_CT_IS_LOCKED = 10,
+    ATL_REASON_GUEST_MIGRATES = 11, /* this and the next three are particular locks */
+    ATL_REASON_GUEST_IS_IMPORTED = 12,
+    ATL_REASON_VM_HIBERNATES = 13,
+    ATL_REASON_CT_IS_MOUNTED = 14,
+    ATL_REASON_VM_RUNS = 15, /* it cannot be destroyed */
+    ATL_REASON_CT_RUNS = 16,
+    ATL_REASON_GUEST_IS_PROTECTED = 17,
+    ATL_REASON_NO_GUEST_AGENT = 18,
+    ATL_REASON_NO_SUCH_GUEST = 19,
+    ATL_REASON_NEEDS_SYS_MODIFY = 20, /* only clients derive this and the next two, from a text */
+    ATL_REASON_ABSENT = 21,
+    ATL_REASON_EXISTS = 22,
+    ATL_REASONS,
+};
+
 enum { ATL_FIELD_MAX = 64, ATL_TEXT_MAX = 512 };
 
 struct atl_error {
     enum atl_code code;
+    enum atl_reason reason;
     char field[ATL_FIELD_MAX]; /* external name of the parameter at fault, or empty */
     char text[ATL_TEXT_MAX];   /* one sentence, no newline, no final stop needed */
 };
@@ -40,6 +72,19 @@ struct atl_error {
  */
 ATL_PRINTF(4, 5)
 enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...);
+
+/* Like atl_fail(), with the code that belongs to the reason. */
+ATL_PRINTF(4, 5)
+enum atl_code atl_fail_for(struct atl_error *err, enum atl_reason reason, const char *field,
+                           const char *format, ...);
+
+/* Gives a failure a new text, and keeps its code and reason. It names no parameter. cause may be err. */
+ATL_PRINTF(3, 4)
+enum atl_code atl_fail_from(struct atl_error *err, const struct atl_error *cause, const char *format, ...);
+
+enum atl_code atl_reason_code(enum atl_reason reason);
+/* A newer program may send a number that this one does not know. That gives ATL_REASON_NONE. */
+enum atl_reason atl_reason_from_number(uint64_t number);
 
 /*
  * Evaluates a call, and returns its code from the calling function if it has failed. Cleanup attributes run.

@@ -205,3 +205,15 @@ char *atl_file_read(const char *path, const void *bytes, size_t size, struct atl
         atl_guest_encode(kind->table, text.sections, kind->guest ? text.count : 1, &out);
     return atl_buf_steal(&out);
 }
+
+bool atl_file_has_lock(const char *plain, const char *lock)
+{
+    for (const char *line = plain; line[0] != '\0' && line[0] != '[';) {
+        const char *end = strchrnul(line, '\n');
+        const char *value = atl_text_after(line, "lock: ");
+        if (value != NULL)
+            return atl_text_after(value, lock) == end;
+        line = end + (end[0] == '\n');
+    }
+    return false;
+}

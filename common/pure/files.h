@@ -23,6 +23,9 @@ void atl_file_check(const char *path, const void *bytes, size_t size, struct atl
  */
 char *atl_file_plain(const char *path, const void *bytes, size_t size);
 
+/* Returns whether the plain text of a guest has this lock. The locks in its snapshots do not count. */
+bool atl_file_has_lock(const char *plain, const char *lock);
+
 /* Does the work of atl_file_plain() and atl_file_check() in one pass. */
 char *atl_file_read(const char *path, const void *bytes, size_t size, struct atl_warnings *warnings);
 

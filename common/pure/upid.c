@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 static bool is_hex(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
@@ -105,13 +107,30 @@ enum atl_code atl_upid_to_text(const struct atl_upid *upid, char ret_text[ATL_UP
     return ATL_OK;
 }
 
-const char *atl_upid_outcome(const char *exit)
+enum atl_outcome atl_outcome_from_text(const char *exit)
 {
     if (exit[0] == '\0')
-        return "unknown";
+        return ATL_OUTCOME_NONE;
     if (strcmp(exit, "OK") == 0)
-        return "ok";
-    return strncmp(exit, "WARNINGS: ", 10) == 0 ? "warning" : "error";
+        return ATL_OUTCOME_OK;
+    if (atl_text_after(exit, "WARNINGS: ") != NULL)
+        return ATL_OUTCOME_WARNINGS;
+    return atl_text_after(exit, "interrupted: ") != NULL ? ATL_OUTCOME_INTERRUPTED : ATL_OUTCOME_FAILED;
+}
+
+bool atl_outcome_is_success(enum atl_outcome outcome)
+{
+    return outcome == ATL_OUTCOME_OK || outcome == ATL_OUTCOME_WARNINGS;
+}
+
+enum atl_log_line atl_log_line_read(const char *line, const char **ret_text)
+{
+    const char *warning = atl_text_after(line, "WARN: ");
+    if (ret_text != NULL)
+        *ret_text = warning != NULL ? warning : line;
+    if (warning != NULL)
+        return ATL_LINE_WARNING;
+    return atl_text_after(line, "TASK ") != NULL ? ATL_LINE_RESULT : ATL_LINE_PLAIN;
 }
 
 const char *atl_upid_token(const char *owner)
@@ -154,8 +173,13 @@ static bool passes_texts(const struct atl_upid_filter *filter, const struct atl_
 
 bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid *upid, const char *exit)
 {
-    const char *outcome = atl_upid_outcome(exit);
-    bool ended = exit[0] != '\0';
+    static const char *const words[] = {[ATL_OUTCOME_NONE] = "unknown",
+                                        [ATL_OUTCOME_OK] = "ok",
+                                        [ATL_OUTCOME_WARNINGS] = "warning",
+                                        [ATL_OUTCOME_FAILED] = "error",
+                                        [ATL_OUTCOME_INTERRUPTED] = "error"};
+    const enum atl_outcome outcome = atl_outcome_from_text(exit);
+    bool ended = outcome != ATL_OUTCOME_NONE;
     if (!passes_texts(filter, upid))
         return false;
     if ((filter->since != 0 && upid->start < filter->since) ||
@@ -163,9 +187,9 @@ bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid
         return false;
     if ((filter->active && ended) || (filter->ended && !ended))
         return false;
-    if (filter->errors && strcmp(outcome, "error") != 0)
+    if (filter->errors && (!ended || atl_outcome_is_success(outcome)))
         return false;
-    return filter->status == NULL || filter->status[0] == '\0' || in_list(filter->status, outcome);
+    return filter->status == NULL || filter->status[0] == '\0' || in_list(filter->status, words[outcome]);
 }
 
 bool atl_upid_same_user(const char *one, const char *other)

@@ -55,8 +55,27 @@ struct atl_upid_filter {
 /* `exit` is the task's exit status, or "" if it is unfinished. Ignores start and limit. */
 bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid *upid, const char *exit);
 
-/* Returns "ok", "warning", "error", or "unknown" for an unfinished task. */
-const char *atl_upid_outcome(const char *exit);
+enum atl_outcome {
+    ATL_OUTCOME_NONE, /* the task has not ended */
+    ATL_OUTCOME_OK,
+    ATL_OUTCOME_WARNINGS,
+    ATL_OUTCOME_FAILED,      /* also after a stop; the worker has cleaned up */
+    ATL_OUTCOME_INTERRUPTED, /* the worker ended without a result, so it may have left things behind */
+};
+
+/* Reads an exit status in the format of the API: "", "OK", "WARNINGS: 2", "interrupted: ..." or an error. */
+enum atl_outcome atl_outcome_from_text(const char *exit);
+/* True also if the task has warned. */
+bool atl_outcome_is_success(enum atl_outcome outcome);
+
+enum atl_log_line {
+    ATL_LINE_PLAIN,
+    ATL_LINE_WARNING, /* "WARN: ..." */
+    ATL_LINE_RESULT,  /* "TASK ..." */
+};
+
+/* Reads a line of a task's log. *ret_text, if given, points behind the mark of a warning, or to the line. */
+enum atl_log_line atl_log_line_read(const char *line, const char **ret_text);
 
 /* True if both owners of tasks are one user, or tokens of one user. */
 bool atl_upid_same_user(const char *one, const char *other);

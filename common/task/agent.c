@@ -217,7 +217,7 @@ static void erase_secrets(const char *dir)
     (void)rename(from, to); /* most tasks have no secret */
 }
 
-static void finish_task(struct task *task, const char *reason)
+static void finish_task(struct task *task, enum atl_outcome outcome, const char *detail)
 {
     struct atl_tasks *tasks = task->tasks;
     char dir[PATH_MAX];
@@ -225,7 +225,7 @@ static void finish_task(struct task *task, const char *reason)
     task_dir(task, dir);
     atl_spool_status_read(dir, &info);
     if (info.state != ATL_TASK_STOPPED)
-        atl_spool_finish(dir, &info, reason);
+        atl_spool_finish(dir, &info, outcome, detail);
     erase_secrets(dir);
     task->state = ATL_TASK_STOPPED;
     notify_change(task);
@@ -243,12 +243,12 @@ static void on_process_end(const struct atl_process_end *end, void *user)
     if (task->tasks->standby != NULL)
         atl_standby_note_end(task->tasks->standby);
     if (end->signal != 0)
-        (void)snprintf(reason, sizeof reason, "interrupted: worker was terminated by signal %d (%s)",
-                       end->signal, strsignal(end->signal));
+        (void)snprintf(reason, sizeof reason, "worker was terminated by signal %d (%s)", end->signal,
+                       strsignal(end->signal));
     else
-        (void)snprintf(reason, sizeof reason, "interrupted: worker exited with status %d without a result",
+        (void)snprintf(reason, sizeof reason, "worker exited with status %d without a result",
                        end->exit_status);
-    finish_task(task, reason);
+    finish_task(task, ATL_OUTCOME_INTERRUPTED, reason);
 }
 
 static void on_adopted_end(void *user, unsigned int events)
@@ -260,7 +260,7 @@ static void on_adopted_end(void *user, unsigned int events)
     (void)close(task->pid_fd);
     task->pid_fd = -1;
     task->lane->running -= slots_of(task);
-    finish_task(task, "interrupted: worker died");
+    finish_task(task, ATL_OUTCOME_INTERRUPTED, "worker died");
 }
 
 /* --- starting --- */
@@ -315,7 +315,7 @@ static void spawn_worker(struct task *task)
     task_dir(task, dir);
     task->state = ATL_TASK_RUNNING;
     if (atl_spool_has(dir, "stop")) {
-        finish_task(task, "stopped before it began");
+        finish_task(task, ATL_OUTCOME_FAILED, "stopped before it began");
         return;
     }
     int lock = lock_spool(dir);
@@ -327,7 +327,7 @@ static void spawn_worker(struct task *task)
     if (lock >= 0)
         (void)close(lock);
     if (code != ATL_OK) {
-        finish_task(task, err.text);
+        finish_task(task, ATL_OUTCOME_FAILED, err.text);
         return;
     }
     task->lane->running += slots_of(task);
@@ -596,7 +596,7 @@ static void check_adopted(void *user)
         task->lane->queued++;
         start_queued(tasks);
     } else {
-        finish_task(task, "interrupted: worker died");
+        finish_task(task, ATL_OUTCOME_INTERRUPTED, "worker died");
     }
 }
 

@@ -21,6 +21,8 @@ enum { CACHE_SLOTS = 16384, CACHE_MAX = 8192 };
 struct ended {
     char *upid;
     char *exit;
+    enum atl_outcome outcome;
+    enum atl_reason reason;
     int64_t ended;
     int64_t pid;
     int64_t pstart;
@@ -83,6 +85,8 @@ static void read_info(struct atl_task_reader *reader, const char *dir, struct at
         info->pid = slot->pid;
         info->pstart = slot->pstart;
         info->progress = -1;
+        info->outcome = slot->outcome;
+        info->reason = slot->reason;
         (void)atl_copy(info->exit, sizeof info->exit, slot->exit);
         return;
     }
@@ -91,8 +95,7 @@ static void read_info(struct atl_task_reader *reader, const char *dir, struct at
     if (info->state == ATL_TASK_QUEUED && locked)
         info->state = ATL_TASK_RUNNING;
     if (info->state == ATL_TASK_RUNNING && !locked) {
-        info->state = ATL_TASK_STOPPED;
-        (void)atl_copy(info->exit, sizeof info->exit, "interrupted: worker died");
+        atl_spool_set_end(info, ATL_OUTCOME_INTERRUPTED, "worker died");
         return; /* do not cache: the agent may record a more precise reason */
     }
     if (info->state != ATL_TASK_STOPPED)
@@ -104,6 +107,8 @@ static void read_info(struct atl_task_reader *reader, const char *dir, struct at
     reader->cached++;
     *slot = (struct ended){.upid = atl_strdup(info->upid),
                            .exit = atl_strdup(info->exit),
+                           .outcome = info->outcome,
+                           .reason = info->reason,
                            .ended = info->ended,
                            .pid = info->pid,
                            .pstart = info->pstart};
@@ -155,6 +160,7 @@ static void past_info(const struct atl_history_entry *past, struct atl_task_info
     info->ended = past->ended;
     info->progress = -1;
     (void)atl_copy(info->exit, sizeof info->exit, past->exit);
+    atl_spool_read_exit(info);
 }
 
 struct find_op {
@@ -339,6 +345,23 @@ void atl_task_list(struct atl_task_reader *reader, const struct atl_upid_filter 
     *ret_infos = infos;
     *ret_count = count;
     *ret_total = list_op.total;
+}
+
+void atl_task_read_errors(struct atl_task_reader *reader, const char *upid, struct atl_errors *errors)
+{
+    struct find_op find_op;
+    struct atl_upid parts;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (find_task(reader, upid, &find_op, &parts, NULL) != ATL_OK ||
+        !atl_spool_read(find_op.dir, "errors", ATL_TASK_LOG_MAX, &text))
+        return;
+
+    char *rest = text.data;
+    for (char *line = strsep(&rest, "\n"); line != NULL; line = strsep(&rest, "\n")) {
+        const char *name = strsep(&line, " ");
+        if (line != NULL)
+            atl_errors_add(errors, name, "%s", line);
+    }
 }
 
 enum atl_code atl_task_read_log(struct atl_task_reader *reader, const char *upid, struct atl_arena *arena,

@@ -13,6 +13,7 @@
 
 #include "io/fs.h"
 #include "io/log.h"
+#include "pure/reason.h"
 
 enum { STATUS_MAX = 4096 };
 
@@ -48,6 +49,11 @@ bool atl_spool_read(const char *dir, const char *name, size_t max_size, struct a
 
 static const char *const state_names[] = {
     [ATL_TASK_QUEUED] = "queued", [ATL_TASK_RUNNING] = "running", [ATL_TASK_STOPPED] = "stopped"};
+static const char *const outcome_names[] = {[ATL_OUTCOME_NONE] = "none",
+                                            [ATL_OUTCOME_OK] = "ok",
+                                            [ATL_OUTCOME_WARNINGS] = "warnings",
+                                            [ATL_OUTCOME_FAILED] = "failed",
+                                            [ATL_OUTCOME_INTERRUPTED] = "interrupted"};
 
 /* Records the end of a task on a full disk, in the block of its old status. A task without a status never
  * began its work, so its status is appended to the file `about` and gets that file's block. */
@@ -74,7 +80,8 @@ enum atl_code atl_spool_status_write(const char *dir, const struct atl_task_info
     if (info->progress >= 0)
         atl_buf_printf(&text, "progress %.4f %s\n", info->progress, info->progress_text);
     if (info->state == ATL_TASK_STOPPED)
-        atl_buf_printf(&text, "ended %" PRId64 "\nexit %s\n", info->ended, info->exit);
+        atl_buf_printf(&text, "ended %" PRId64 "\nexit %s\noutcome %s\nreason %u\n", info->ended, info->exit,
+                       outcome_names[info->outcome], info->reason);
     enum atl_code code = atl_spool_write(dir, "status", text.data, text.length, 0640, err);
     if (code != ATL_OK && info->state == ATL_TASK_STOPPED && reuse_block(dir, &text))
         return ATL_OK;
@@ -104,9 +111,21 @@ static void parse_line(const char *key, const char *value, struct atl_task_info 
         info->ended = strtoll(value, NULL, 10);
     } else if (strcmp(key, "exit") == 0) {
         (void)atl_copy(info->exit, sizeof info->exit, value);
+    } else if (strcmp(key, "outcome") == 0) {
+        for (size_t i = 0; i < ATL_COUNT(outcome_names); i++)
+            if (strcmp(value, outcome_names[i]) == 0)
+                info->outcome = (enum atl_outcome)i;
+    } else if (strcmp(key, "reason") == 0) {
+        info->reason = atl_reason_from_number(strtoull(value, NULL, 10));
     } else if (strcmp(key, "progress") == 0) {
         parse_progress(value, info);
     }
+}
+
+void atl_spool_read_exit(struct atl_task_info *info)
+{
+    info->outcome = atl_outcome_from_text(info->exit);
+    info->reason = atl_reason_from_text(ATL_E_UNKNOWN, info->exit);
 }
 
 void atl_spool_status_parse(char *text, struct atl_task_info *info)
@@ -123,6 +142,9 @@ void atl_spool_status_parse(char *text, struct atl_task_info *info)
         (void)atl_copy(info->exit, sizeof info->exit, "unknown");
     if (info->state != ATL_TASK_STOPPED)
         info->exit[0] = '\0';
+    if (info->state != ATL_TASK_STOPPED ||
+        info->outcome == ATL_OUTCOME_NONE) /* older workers write no outcome */
+        atl_spool_read_exit(info);
 }
 
 void atl_spool_status_read(const char *dir, struct atl_task_info *info)
@@ -132,6 +154,8 @@ void atl_spool_status_read(const char *dir, struct atl_task_info *info)
     info->pid = info->pstart = info->ended = 0;
     info->progress = -1;
     info->progress_text[0] = info->exit[0] = '\0';
+    info->outcome = ATL_OUTCOME_NONE;
+    info->reason = ATL_REASON_NONE;
     if (atl_spool_read(dir, "status", STATUS_MAX, &text))
         atl_spool_status_parse(text.data, info);
 }
@@ -168,9 +192,14 @@ static void clean_line(char line[ATL_TASK_LINE_MAX + 1], const char *text)
 
 bool atl_spool_log(const char *dir, const char *text)
 {
+    return atl_spool_append(dir, "log", text);
+}
+
+bool atl_spool_append(const char *dir, const char *name, const char *text)
+{
     char path[PATH_MAX];
     char line[ATL_TASK_LINE_MAX + 1];
-    if (!join_path(path, dir, "log"))
+    if (!join_path(path, dir, name))
         return false;
     int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
     if (fd < 0)
@@ -183,17 +212,31 @@ bool atl_spool_log(const char *dir, const char *text)
     return written;
 }
 
-void atl_spool_finish(const char *dir, struct atl_task_info *info, const char *exit)
+void atl_spool_set_end(struct atl_task_info *info, enum atl_outcome outcome, const char *detail)
 {
-    struct atl_error err = {0};
-    bool good = strcmp(exit, "OK") == 0 || strncmp(exit, "WARNINGS: ", 10) == 0;
+    static const char *const prefixes[] = {[ATL_OUTCOME_OK] = "OK",
+                                           [ATL_OUTCOME_WARNINGS] = "WARNINGS: ",
+                                           [ATL_OUTCOME_FAILED] = "",
+                                           [ATL_OUTCOME_INTERRUPTED] = "interrupted: "};
+    atl_assert(outcome != ATL_OUTCOME_NONE);
     info->state = ATL_TASK_STOPPED;
-    info->ended = atl_clock_wall_seconds();
-    (void)atl_copy(info->exit, sizeof info->exit, exit);
+    info->outcome = outcome;
+    (void)snprintf(info->exit, sizeof info->exit, "%s%s", prefixes[outcome], detail);
+    if (outcome == ATL_OUTCOME_FAILED && atl_outcome_is_success(atl_outcome_from_text(info->exit)))
+        (void)atl_copy(info->exit, sizeof info->exit, "failed"); /* clients see only the text */
     for (char *at = info->exit; *at != '\0'; at++)
         if ((unsigned char)*at < 0x20)
             *at = ' '; /* it is one line of the status */
-    ATL_FREE_AT_EXIT char *line = atl_format("TASK %s%s", good ? "" : "ERROR: ", info->exit);
+}
+
+void atl_spool_finish(const char *dir, struct atl_task_info *info, enum atl_outcome outcome,
+                      const char *detail)
+{
+    struct atl_error err = {0};
+    atl_spool_set_end(info, outcome, detail);
+    info->ended = atl_clock_wall_seconds();
+    ATL_FREE_AT_EXIT char *line =
+        atl_format("TASK %s%s", atl_outcome_is_success(outcome) ? "" : "ERROR: ", info->exit);
     (void)atl_spool_log(dir, line); /* may fail on a full disk; the status also records the end */
     if (atl_spool_status_write(dir, info, &err) != ATL_OK)
         atl_log(ATL_ERROR, "task-end-not-written", "%s", err.text);

@@ -26,8 +26,16 @@ bool atl_spool_locked(const char *dir);
 bool atl_spool_has(const char *dir, const char *name);
 /* Appends one line to the log. Control bytes become '?'. Returns false if the log is full or not writable. */
 bool atl_spool_log(const char *dir, const char *text);
-/* Writes the end of a task: last line of the log, then the status. */
-void atl_spool_finish(const char *dir, struct atl_task_info *info, const char *exit);
+/* The same for another file of the folder. */
+bool atl_spool_append(const char *dir, const char *name, const char *text);
+/* Puts the end of a task into info. `detail` is the error, the cause of the interruption, or the number of
+ * warnings. */
+void atl_spool_set_end(struct atl_task_info *info, enum atl_outcome outcome, const char *detail);
+/* Sets the end and writes it: the last line of the log, then the status. */
+void atl_spool_finish(const char *dir, struct atl_task_info *info, enum atl_outcome outcome,
+                      const char *detail);
+/* Derives the outcome and the reason from the exit status, for a record that has only this text. */
+void atl_spool_read_exit(struct atl_task_info *info);
 void atl_spool_remove(const char *dir);
 
 /* Returns the last component of a path. */

@@ -9,7 +9,8 @@
  *   spec    the packed input message (0600, because it may hold secrets)
  *   about   text: request id and spool version
  *   log     append-only lines; the last is "TASK OK", "TASK WARNINGS: n" or "TASK ERROR: ..."
- *   status  text, replaced atomically: state, pid, pstart, progress, end
+ *   status  text, replaced atomically: state, pid, pstart, progress, end, outcome
+ *   errors  one line "PARAMETER TEXT" for each parameter that the task has refused
  *   lock    locked while the worker is alive
  *
  * The spool keeps the newest 1,000 tasks for at most a week; older ones move to the history (history.h). The
@@ -42,7 +43,9 @@ struct atl_task_info {
     int64_t ended;   /* seconds since 1970; 0: not finished */
     double progress; /* 0..1; negative: not reported */
     char progress_text[128];
-    char exit[ATL_TASK_EXIT_MAX]; /* "OK", "WARNINGS: 2" or the error message; "" before the end */
+    enum atl_outcome outcome;
+    enum atl_reason reason;       /* of a failure */
+    char exit[ATL_TASK_EXIT_MAX]; /* for users: "OK", "WARNINGS: 2" or the error message; "" before the end */
 };
 
 /* --- the agent
@@ -149,6 +152,8 @@ const char *atl_task_state_dir(const struct atl_task *task);
 ATL_PRINTF(2, 3) void atl_task_log(struct atl_task *task, const char *format, ...);
 ATL_PRINTF(2, 3)
 void atl_task_warn(struct atl_task *task, const char *format, ...); /* "WARN: ..." in the log */
+/* Records that a parameter is at fault, for a request that waits for the task. */
+void atl_task_refuse_parameter(struct atl_task *task, const char *name, const char *text);
 /* done: 0..1. Written at most five times a second, however often it is called. */
 ATL_PRINTF(3, 4) void atl_task_progress(struct atl_task *task, double done, const char *format, ...);
 bool atl_task_stopped(const struct atl_task *task); /* after SIGTERM: clean up and return ATL_E_CANCELLED */
@@ -207,6 +212,9 @@ void atl_task_list(struct atl_task_reader *reader, const struct atl_upid_filter 
 /* Errors: ATL_E_INVALID no UPID; ATL_E_ABSENT "no such task". */
 ATL_MUST_CHECK enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
                                              struct atl_task_info *ret_info, struct atl_error *err);
+
+/* Adds the parameters that a task has refused. */
+void atl_task_read_errors(struct atl_task_reader *reader, const char *upid, struct atl_errors *errors);
 
 /* A range of log lines. start and limit are inputs; the other fields are outputs, in the arena. */
 struct atl_task_log_part {

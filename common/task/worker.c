@@ -267,6 +267,12 @@ enum atl_code atl_task_call(struct atl_task *task, const struct atl_rpc *rpc, co
 
 enum { NOTE_MAX = 1 << 20 };
 
+void atl_task_refuse_parameter(struct atl_task *task, const char *name, const char *text)
+{
+    ATL_FREE_AT_EXIT char *line = atl_format("%s %s", name, text);
+    (void)atl_spool_append(task->dir, "errors", line); /* on a full disk, the task's error must do */
+}
+
 enum atl_code atl_task_write_note(struct atl_task *task, const char *name, const char *text,
                                   struct atl_error *err)
 {
@@ -356,15 +362,16 @@ static enum atl_code run_task(struct atl_task *task, const struct atl_task_type 
 
 static void record_result(struct atl_task *task, enum atl_code code, const struct atl_error *err)
 {
-    char text[32];
-    if (code == ATL_OK && task->warnings > 0) {
-        (void)snprintf(text, sizeof text, "WARNINGS: %u", task->warnings);
-        atl_spool_finish(task->dir, &task->info, text);
-    } else if (code == ATL_OK) {
-        atl_spool_finish(task->dir, &task->info, "OK");
+    char count[16];
+    if (code != ATL_OK) {
+        task->info.reason = err->reason;
+        atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_FAILED,
+                         err->text[0] != '\0' ? err->text : atl_code_to_text(code));
+    } else if (task->warnings > 0) {
+        (void)snprintf(count, sizeof count, "%u", task->warnings);
+        atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_WARNINGS, count);
     } else {
-        const char *why = err->text[0] != '\0' ? err->text : atl_code_to_text(code);
-        atl_spool_finish(task->dir, &task->info, strcmp(why, "OK") == 0 ? "failed" : why);
+        atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_OK, "");
     }
 }
 

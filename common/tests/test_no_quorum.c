@@ -10,15 +10,19 @@
 enum { REFUSALS = 25 };
 #define DEADLINE (50 * ATL_SECOND)
 
+static bool store_restarts;
+
 static void refuse(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     (void)input;
     struct fixture *f = user;
     struct atl_error error = {0};
-    if (f->handled++ < REFUSALS)
-        (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "%s", f->text);
-    else
+    if (f->handled++ >= REFUSALS)
         (void)atl_fail(&error, ATL_E_EXISTS, NULL, "the caller waited");
+    else if (store_restarts)
+        (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "config-store is starting");
+    else
+        (void)atl_fail_for(&error, ATL_REASON_NO_QUORUM, NULL, "the wording does not count");
     atl_request_fail(request, &error, NULL);
 }
 
@@ -33,8 +37,7 @@ static int open_store(void **state)
     f->server = open_bus(f, "config-store", callers);
     atl_bus_serve(f->server, atl_rpc_store_v1_Store_Txn.service, refusing, ATL_COUNT(refusing), f);
     f->friend = open_bus(f, "compute-agent", NULL);
-    (void)atl_copy(f->text, sizeof f->text,
-                   "the cluster has no quorum: the configuration can be read, not changed");
+    store_restarts = false;
     return 0;
 }
 
@@ -58,7 +61,7 @@ static void a_change_is_refused_unless_it_is_patient(void **state)
 static void a_change_waits_for_a_store_that_restarts(void **state)
 {
     struct fixture *f = *state;
-    (void)atl_copy(f->text, sizeof f->text, "config-store is stopping");
+    store_restarts = true;
     assert_int_equal(change(f, false), ATL_E_EXISTS);
 }
 

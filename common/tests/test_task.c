@@ -40,7 +40,7 @@ static enum atl_code do_warn(struct atl_task *task, const uint8_t *spec, size_t 
 static enum atl_code do_fail(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
 {
     (void)task, (void)spec, (void)size;
-    return atl_fail(err, ATL_E_LIMIT, NULL, "no space left on store 'local'");
+    return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "no space left on store 'local'");
 }
 
 static enum atl_code do_die(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
@@ -249,14 +249,17 @@ static void every_end_has_its_words(void **state)
         const char *type;
         const char *exit;
         const char *log;
+        enum atl_outcome outcome;
     } cases[] = {
-        {"warn", "WARNINGS: 2", "WARN: careful|WARN: twice|TASK WARNINGS: 2|"},
-        {"fail", "no space left on store 'local'", "TASK ERROR: no space left on store 'local'|"},
+        {"warn", "WARNINGS: 2", "WARN: careful|WARN: twice|TASK WARNINGS: 2|", ATL_OUTCOME_WARNINGS},
+        {"fail", "no space left on store 'local'", "TASK ERROR: no space left on store 'local'|",
+         ATL_OUTCOME_FAILED},
         {"die", "interrupted: worker was terminated by signal 9 (Killed)",
-         "about to die|TASK ERROR: interrupted: worker was terminated by signal 9 (Killed)|"},
+         "about to die|TASK ERROR: interrupted: worker was terminated by signal 9 (Killed)|",
+         ATL_OUTCOME_INTERRUPTED},
         {"exit", "interrupted: worker exited with status 3 without a result",
-         "TASK ERROR: interrupted: worker exited with status 3 without a result|"},
-        {"none", "tester has no task 'none'", "TASK ERROR: tester has no task 'none'|"},
+         "TASK ERROR: interrupted: worker exited with status 3 without a result|", ATL_OUTCOME_INTERRUPTED},
+        {"none", "tester has no task 'none'", "TASK ERROR: tester has no task 'none'|", ATL_OUTCOME_FAILED},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         char upid[ATL_UPID_MAX];
@@ -264,7 +267,32 @@ static void every_end_has_its_words(void **state)
         while (f->stopped <= i)
             atl_loop_step(f->loop, 5 * ATL_MS);
         assert_string_equal(status(f, upid).exit, cases[i].exit);
+        assert_int_equal(status(f, upid).outcome, cases[i].outcome);
+        assert_int_equal(status(f, upid).reason,
+                         strcmp(cases[i].type, "fail") == 0 ? ATL_REASON_POSTPONED : ATL_REASON_NONE);
         assert_log(f, upid, cases[i].log);
+    }
+}
+
+static void the_status_of_an_older_worker_gets_an_outcome(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *lines;
+        enum atl_outcome outcome;
+        enum atl_reason reason;
+    } cases[] = {
+        {"exit interrupted: worker died\n", ATL_OUTCOME_INTERRUPTED, ATL_REASON_NONE},
+        {"exit interrupted by signal\n", ATL_OUTCOME_FAILED, ATL_REASON_NONE},
+        {"exit postponed: VM is locked (backup)\n", ATL_OUTCOME_FAILED, ATL_REASON_POSTPONED},
+        {"exit interrupted: worker died\noutcome failed\nreason 0\n", ATL_OUTCOME_FAILED, ATL_REASON_NONE},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_FREE_AT_EXIT char *text = atl_format("state stopped\n%s", cases[i].lines);
+        struct atl_task_info info = {0};
+        atl_spool_status_parse(text, &info);
+        assert_int_equal(info.outcome, cases[i].outcome);
+        assert_int_equal(info.reason, cases[i].reason);
     }
 }
 
@@ -574,7 +602,7 @@ static void an_end_is_recorded_when_no_new_file_can_be_written(void **state)
         ATL_FREE_AT_EXIT char *beside = atl_format("%s.new", old);
         assert_int_equal(mkdir(beside, 0700), 0);
         assert_true(begun || unlink(old) == 0);
-        atl_spool_finish(dir, &(struct atl_task_info){0}, "no space left");
+        atl_spool_finish(dir, &(struct atl_task_info){0}, ATL_OUTCOME_FAILED, "no space left");
         restart(f);
         assert_string_equal(status(f, upid).exit, "no space left");
     }
@@ -654,6 +682,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         task_test(a_task_runs_logs_and_ends),
         task_test(every_end_has_its_words),
+        cmocka_unit_test(the_status_of_an_older_worker_gets_an_outcome),
         task_test(the_same_request_is_the_same_task),
         task_test(a_running_task_reports_progress_and_can_be_stopped),
         task_test(tasks_wait_for_their_turn_and_the_queue_is_bounded),

@@ -1,6 +1,7 @@
 /* Task ids: round trips, invalid ids and list filters. */
 #include "atl_test.h"
 
+#include "pure/reason.h"
 #include "pure/upid.h"
 
 static void a_upid_is_read_and_written_back(void **state)
@@ -118,6 +119,30 @@ static void filters_pass_matching_tasks(void **state)
             fail_msg("case %zu", i);
 }
 
+/* Released nodes send these texts. */
+static void the_errors_of_older_nodes_get_reasons(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        enum atl_code code;
+        enum atl_reason reason;
+    } cases[] = {
+        {"the cluster has no quorum: the configuration can be read, not changed", ATL_E_UNAVAILABLE,
+         ATL_REASON_NO_QUORUM},
+        {"the cluster has no quorum", ATL_E_STATE, ATL_REASON_NONE},
+        {"an earlier change of 'the-disks' has not ended", ATL_E_CONFLICT, ATL_REASON_CHANGE_IN_PROGRESS},
+        {"device '/dev/sdb' is already in use: osd.1 of Ceph uses it", ATL_E_CONFLICT,
+         ATL_REASON_DISK_IS_OSD},
+        {"CT is locked (migrate)", ATL_E_STATE, ATL_REASON_GUEST_MIGRATES},
+        {"VM is locked (backup)", ATL_E_UNKNOWN, ATL_REASON_VM_IS_LOCKED},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++)
+        assert_int_equal(atl_reason_from_text(cases[i].code, cases[i].text), cases[i].reason);
+    for (enum atl_reason reason = ATL_REASON_NONE + 1; reason < ATL_REASONS; reason++)
+        assert_int_not_equal(atl_reason_code(reason), ATL_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -125,6 +150,7 @@ int main(void)
         cmocka_unit_test(an_invalid_upid_is_refused),
         cmocka_unit_test(parts_that_do_not_fit_are_refused),
         cmocka_unit_test(filters_pass_matching_tasks),
+        cmocka_unit_test(the_errors_of_older_nodes_get_reasons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

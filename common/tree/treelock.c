@@ -53,7 +53,7 @@ static void finish_acquire(struct acquire_op *acquire_op, const struct atl_error
 static bool quorum_is_lost(struct acquire_op *acquire_op, const struct atl_reply *reply)
 {
     atl_ns now = atl_clock_monotonic();
-    if (!atl_error_is_no_quorum(&reply->error))
+    if (reply->error.reason != ATL_REASON_NO_QUORUM)
         acquire_op->refused_at = 0;
     else if (acquire_op->refused_at == 0)
         acquire_op->refused_at = now;

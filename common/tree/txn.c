@@ -119,19 +119,13 @@ static void finish_send(void *user)
     free(op);
 }
 
-/* The text is the only mark that all versions of config-store give this refusal. */
-bool atl_error_is_no_quorum(const struct atl_error *error)
-{
-    return error->code == ATL_E_UNAVAILABLE && strstr(error->text, "has no quorum") != NULL;
-}
-
 static bool may_retry(struct send_op *op, const struct atl_reply *reply)
 {
     atl_ns now = atl_clock_monotonic();
     if (reply->code != ATL_E_UNAVAILABLE || now + RETRY_AFTER >= op->ends)
         return false;
     /* config-store was away. It may have made the change, and it reports no quorum while it starts. */
-    if (!atl_error_is_no_quorum(&reply->error))
+    if (reply->error.reason != ATL_REASON_NO_QUORUM)
         op->patient = true;
     else if (op->refused_at == 0)
         op->refused_at = now;

@@ -21,10 +21,8 @@ struct atl_txn {
 
 /* A change is refused when the quorum is missing for this long. An election of etcd takes less. */
 #define ATL_QUORUM_GRACE ATL_SECOND
-/* Did config-store refuse because the cluster has no quorum? */
-bool atl_error_is_no_quorum(const struct atl_error *error);
 
-#define ATL_TXN_AT_EXIT ATL_CLEANUP(atl_txn_done)
+#define ATL_TXN_AT_EXIT  ATL_CLEANUP(atl_txn_done)
 void atl_txn_init(struct atl_txn *txn);
 void atl_txn_done(struct atl_txn *txn);
 

@@ -129,7 +129,7 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
     if (code == ATL_OK)
         code = transport->call(transport->self, args->command->rpc, args->params, args->count, &json, &errors,
                                err);
-    if (code == ATL_E_DENIED && strstr(err->text, "Sys.Modify") != NULL &&
+    if (code == ATL_E_DENIED && cli_error_reason(err) == ATL_REASON_NEEDS_SYS_MODIFY &&
         strstr(import.drive->value, "import-from=/") != NULL)
         return atl_fail(
             err, code, "source",

@@ -80,7 +80,7 @@ static enum atl_code ask_storage(struct cli_args *args, const struct cli_transpo
                                        {"volume", source}};
     enum atl_code code = transport->call(transport->self, &atl_rpc_storage_v1_Imports_GetImportMetadata,
                                          params, ATL_COUNT(params), json, &errors, err);
-    return errors.count > 0 && strstr(err->text, "verification failed") != NULL
+    return code == ATL_E_INVALID && errors.count > 0
                ? atl_fail(err, code, "source", "%s", errors.items[0].text)
                : code;
 }

@@ -104,7 +104,7 @@ static enum atl_code start_task(struct launch *launch, struct atl_buf *json, str
         *errors = (struct atl_errors){0};
         code = launch->transport->call(launch->transport->self, args->command->rpc, args->params, args->count,
                                        json, errors, err);
-        if (code == ATL_OK || !picks_id || tries == ID_TRIES || strstr(err->text, "already exists") == NULL)
+        if (code == ATL_OK || !picks_id || tries == ID_TRIES || cli_error_reason(err) != ATL_REASON_EXISTS)
             return code;
         code = ATL_OK;
     }

@@ -9,6 +9,7 @@
 
 #include "cli_channel.h"
 #include "io/fs.h"
+#include "pure/reason.h"
 
 enum { ANSWER_MAX = 64 << 20 };
 
@@ -116,7 +117,7 @@ static enum atl_code code_of_status(long status, const char *message)
     case 596:
         return ATL_E_UNAVAILABLE;
     default:
-        return strstr(message, "does not exist") != NULL ? ATL_E_ABSENT : ATL_E_UNKNOWN;
+        return atl_reason_from_text(ATL_E_ABSENT, message) != ATL_REASON_NONE ? ATL_E_ABSENT : ATL_E_UNKNOWN;
     }
 }
 

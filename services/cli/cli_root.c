@@ -9,6 +9,7 @@
 #include "cli.h"
 #include "io/process.h"
 #include "pure/number.h"
+#include "pure/upid.h"
 
 bool cli_root_handles(const struct cli_args *args)
 {
@@ -87,11 +88,10 @@ struct report {
 static void print_line(const char *line, void *user)
 {
     struct report *report = user;
-    if (strncmp(line, "WARN: ", strlen("WARN: ")) == 0) {
-        cli_warn(line + strlen("WARN: "));
-        return;
-    }
-    if (strncmp(line, "TASK ", strlen("TASK ")) == 0)
+    const enum atl_log_line kind = atl_log_line_read(line, &line);
+    if (kind == ATL_LINE_WARNING)
+        cli_warn(line);
+    if (kind != ATL_LINE_PLAIN)
         return;
     if (report->separator == NULL)
         (void)puts(line);

@@ -11,6 +11,7 @@
 #include "io/fs.h"
 #include "io/handover.h"
 #include "io/wait.h"
+#include "pure/upid.h"
 
 bool cli_volume_handles(const struct atl_rpc *rpc)
 {
@@ -21,7 +22,7 @@ bool cli_volume_handles(const struct atl_rpc *rpc)
 static void print_line(const char *line, void *user)
 {
     (void)user;
-    if (strncmp(line, "TASK ", strlen("TASK ")) != 0)
+    if (atl_log_line_read(line, NULL) != ATL_LINE_RESULT)
         (void)fprintf(strncmp(line, "successfully ", strlen("successfully ")) == 0 ? stdout : stderr, "%s\n",
                       line);
 }

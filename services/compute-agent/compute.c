@@ -320,8 +320,7 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
 
 bool compute_task_succeeded(const struct atl_task_info *info)
 {
-    return info->state == ATL_TASK_STOPPED &&
-           (strcmp(info->exit, "OK") == 0 || strncmp(info->exit, "WARNINGS", 8) == 0);
+    return atl_outcome_is_success(info->outcome);
 }
 
 /* The list orders tasks by their second. Within one second, the start of the worker decides. */

@@ -93,7 +93,7 @@ static int report_refusal(const char *path, const struct atl_error *error)
         [ATL_E_INVALID] = EINVAL, [ATL_E_ABSENT] = ENOENT, [ATL_E_EXISTS] = EEXIST, [ATL_E_DENIED] = EPERM,
         [ATL_E_LIMIT] = ENOSPC,   [ATL_E_STATE] = EBUSY,   [ATL_E_CONFLICT] = EBUSY};
     atl_log(ATL_WARNING, "change-refused", "%s: %s", path, error->text);
-    if (atl_error_is_no_quorum(error))
+    if (error->reason == ATL_REASON_NO_QUORUM)
         return EACCES;
     return error->code < ATL_CODES && numbers[error->code] != 0 ? numbers[error->code] : EIO;
 }

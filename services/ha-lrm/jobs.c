@@ -8,6 +8,7 @@
 #include "atoll/task/v1/task.msg.h"
 #include "io/log.h"
 #include "lrm.h"
+#include "pure/upid.h"
 #include "tree/cache_text.h"
 
 #define POLL  (200 * ATL_MS)
@@ -100,7 +101,7 @@ static void on_task_started(const struct atl_reply *reply, void *user)
     }
     bool refused = reply->code == ATL_E_INVALID || reply->code == ATL_E_UNIMPLEMENTED;
     bool is_temporary = reply->code == ATL_E_UNAVAILABLE || reply->code == ATL_E_DEADLINE ||
-                        reply->code == ATL_E_ABSENT || strstr(reply->error.text, "locked (migrate)") != NULL;
+                        reply->code == ATL_E_ABSENT || reply->error.reason == ATL_REASON_GUEST_MIGRATES;
     if (is_temporary)
         try_later(job);
     else
@@ -218,7 +219,7 @@ static void on_task_status(const struct atl_reply *reply, void *user)
         return;
     }
     const char *exit = status->exitstatus != NULL ? status->exitstatus : "the task was interrupted";
-    bool good = strcmp(exit, "OK") == 0 || strncmp(exit, "WARNINGS", 8) == 0;
+    bool good = atl_outcome_is_success(atl_outcome_from_text(exit));
     if (!good) {
         finish_job(job, "failed", exit);
     } else if (strcmp(job->action, "relocate") == 0 && !job->stopped_first) {

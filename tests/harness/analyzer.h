@@ -8,3 +8,5 @@
         (void)atl_fail(err, failure_, __VA_ARGS__);                                                          \
         failure_;                                                                                            \
     })
+
+#define atl_fail_for(...) ((void)atl_fail_for(__VA_ARGS__), ATL_E_UNKNOWN)

@@ -156,10 +156,11 @@ enum atl_code backup_run_call(struct backup_run *run, const struct atl_rpc *rpc,
 static void copy_lines(struct backup_run *run, const Atoll__Backup__V1__FollowReply *reply)
 {
     for (size_t i = 0; i < reply->n_line; i++) {
-        const char *line = reply->line[i];
-        if (strncmp(line, "WARN: ", 6) == 0)
-            backup_run_log(run, "WARN", "%s", line + 6);
-        else if (strncmp(line, "TASK ", 5) != 0)
+        const char *line = NULL;
+        const enum atl_log_line kind = atl_log_line_read(reply->line[i], &line);
+        if (kind == ATL_LINE_WARNING)
+            backup_run_log(run, "WARN", "%s", line);
+        else if (kind == ATL_LINE_PLAIN)
             backup_run_log(run, "INFO", "%s", strncmp(line, "INFO: ", 6) == 0 ? line + 6 : line);
     }
     if (reply->has_progress && run->guest.node != NULL)
@@ -183,7 +184,7 @@ static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__Follow
         copy_lines(run, reply);
         set_stalled(run, reply->waits_for_guest && atl_clock_monotonic() >= grace_end);
         request->start += reply->n_line;
-        if (reply->exit != NULL && strcmp(atl_upid_outcome(reply->exit), "error") == 0)
+        if (reply->exit != NULL && !atl_outcome_is_success(atl_outcome_from_text(reply->exit)))
             code = atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", reply->exit);
     }
     atl_arena_done(&run->turn_arena);

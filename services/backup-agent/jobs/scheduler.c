@@ -149,10 +149,12 @@ static void record_end(struct backup_scheduler *scheduler, struct backup_schedul
     struct atl_task_info info = {0};
     if (run == NULL || atl_task_alive(scheduler->agent->tasks, upid))
         return;
-    if (atl_task_status(scheduler->jobs->reader, upid, &info, NULL) != ATL_OK || info.exit[0] == '\0')
-        (void)atl_copy(info.exit, sizeof info.exit, "interrupted: the task is lost");
+    if (atl_task_status(scheduler->jobs->reader, upid, &info, NULL) != ATL_OK ||
+        info.outcome == ATL_OUTCOME_NONE)
+        info = (struct atl_task_info){.outcome = ATL_OUTCOME_INTERRUPTED,
+                                      .exit = "interrupted: the task is lost"};
     backup_schedule_end(schedule, run, info.exit);
-    if (strncmp(info.exit, "interrupted", 11) == 0)
+    if (info.outcome == ATL_OUTCOME_INTERRUPTED)
         prepare_mail(scheduler, schedule->job, "failed", run->node, info.exit);
 }
 

@@ -137,7 +137,8 @@ static bool refresh_run(struct backup_stores *stores, struct run run)
 
 static bool has_failed(const char *status)
 {
-    return status != NULL && strcmp(status, RUNNING) != 0 && strcmp(atl_upid_outcome(status), "error") == 0;
+    return status != NULL && strcmp(status, RUNNING) != 0 &&
+           !atl_outcome_is_success(atl_outcome_from_text(status));
 }
 
 void backup_schedule_refresh(struct backup_stores *stores)

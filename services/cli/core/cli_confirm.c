@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/cli_core.h"
+#include "pure/upid.h"
 
 static const char *value_of(const struct cli_args *args, const char *name, size_t length)
 {
@@ -28,7 +29,7 @@ void cli_fill_template(const char *sentence, const struct cli_args *args, struct
 
 bool cli_task_succeeded(const char *result)
 {
-    return strcmp(result, "OK") == 0 || strncmp(result, "WARNINGS", strlen("WARNINGS")) == 0;
+    return atl_outcome_is_success(atl_outcome_from_text(result));
 }
 
 static bool is_empty(const char *json)

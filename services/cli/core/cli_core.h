@@ -211,6 +211,8 @@ void cli_fill_template(const char *sentence, const struct cli_args *args, struct
 
 /* Returns true if the exit status of a task means success, with or without warnings. */
 bool cli_task_succeeded(const char *result);
+/* Also works for a REST answer and the result of a task, which have only a text. */
+enum atl_reason cli_error_reason(const struct atl_error *err);
 
 /* Appends the command's confirmation, or a note that its answer (json) is empty. */
 void cli_confirm_done(const struct cli_args *args, const char *json, struct atl_buf *out);

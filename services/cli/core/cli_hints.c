@@ -3,44 +3,61 @@
 
 #include <string.h>
 
-static const struct hint {
-    const char *field; /* a parameter without its number; "": the main error text */
+#include "pure/reason.h"
+
+#define UNLOCK_HINT(noun)                                                                                    \
+    "wait for its task (atoll task list), or remove a stale lock: atoll " noun " unlock VMID"
+
+static const char *const hints[ATL_REASONS] = {
+    [ATL_REASON_VM_IS_LOCKED] = UNLOCK_HINT("vm"),
+    [ATL_REASON_CT_IS_LOCKED] = UNLOCK_HINT("ct"),
+    [ATL_REASON_GUEST_MIGRATES] = UNLOCK_HINT("vm") " (for a container: atoll ct unlock)",
+    [ATL_REASON_GUEST_IS_IMPORTED] = "to remove the imported guests instead, run: atoll import cancel",
+    [ATL_REASON_VM_HIBERNATES] =
+        "the VM is hibernated: atoll vm start VMID resumes it; atoll vm unlock VMID discards its memory",
+    [ATL_REASON_CT_IS_MOUNTED] = "unmount it first: atoll ct unmount VMID",
+    [ATL_REASON_VM_RUNS] = "stop it first: atoll vm shutdown VMID, or atoll vm stop VMID",
+    [ATL_REASON_CT_RUNS] = "stop it first: atoll ct shutdown VMID, or atoll ct stop VMID",
+    [ATL_REASON_GUEST_IS_PROTECTED] =
+        "to allow this, run atoll vm set VMID --protection 0 (for a container: atoll ct set)",
+    [ATL_REASON_NO_GUEST_AGENT] =
+        "install qemu-guest-agent in the guest, run atoll vm set VMID --agent 1, then stop and start the VM",
+    [ATL_REASON_NO_SUCH_GUEST] =
+        "the guest may be of the other type or on another node; see atoll vm list and atoll ct list",
+};
+
+/* The errors of single parameters have no reasons. */
+static const struct parameter_hint {
+    const char *field; /* without its number */
     const char *fragment;
     const char *text;
-} hints[] = {
-    {"", "is locked (import)", "to remove the imported guests instead, run: atoll import cancel"},
-    {"", "VM is locked (suspended)",
-     "the VM is hibernated: atoll vm start VMID resumes it; atoll vm unlock VMID discards its memory"},
-    {"", "VM is locked", "wait for its task (atoll task list), or remove a stale lock: atoll vm unlock VMID"},
-    {"", "CT is locked (mounted)", "unmount it first: atoll ct unmount VMID"},
-    {"", "CT is locked", "wait for its task (atoll task list), or remove a stale lock: atoll ct unlock VMID"},
-    {"", "is running - destroy failed", "stop it first: atoll vm shutdown VMID, or atoll vm stop VMID"},
-    {"", "- container is running", "stop it first: atoll ct shutdown VMID, or atoll ct stop VMID"},
-    {"", "protection mode enabled",
-     "to allow this, run atoll vm set VMID --protection 0 (for a container: atoll ct set)"},
-    {"", "No QEMU guest agent configured",
-     "install qemu-guest-agent in the guest, run atoll vm set VMID --agent 1, then stop and start the VM"},
-    {"", "Configuration file '",
-     "the guest may be of the other type or on another node; see atoll vm list and atoll ct list"},
+} parameter_hints[] = {
     {"memory", "type check", "--memory is a number of MiB without a unit: write 2048 for 2 GiB"},
     {"net", "name: property is missing",
      "a container's interface needs a name, as in --net0 name=eth0,bridge=vmbr0"},
 };
 
-static const char *find_hint(const char *field, const char *text)
+static const char *find_parameter_hint(const char *field, const char *text)
 {
     size_t length = strcspn(field, "0123456789");
-    for (size_t i = 0; i < ATL_COUNT(hints); i++)
-        if (strlen(hints[i].field) == length && strncmp(hints[i].field, field, length) == 0 &&
-            strstr(text, hints[i].fragment) != NULL)
-            return hints[i].text;
+    for (size_t i = 0; i < ATL_COUNT(parameter_hints); i++) {
+        const struct parameter_hint *hint = &parameter_hints[i];
+        if (strlen(hint->field) == length && strncmp(hint->field, field, length) == 0 &&
+            strstr(text, hint->fragment) != NULL)
+            return hint->text;
+    }
     return NULL;
+}
+
+enum atl_reason cli_error_reason(const struct atl_error *err)
+{
+    return err->reason != ATL_REASON_NONE ? err->reason : atl_reason_from_text(ATL_E_UNKNOWN, err->text);
 }
 
 const char *cli_error_hint(const struct atl_error *err, const struct atl_errors *errors)
 {
-    const char *hint = find_hint("", err->text);
+    const char *hint = hints[cli_error_reason(err)];
     for (size_t i = 0; i < errors->count && hint == NULL; i++)
-        hint = find_hint(errors->items[i].field, errors->items[i].text);
+        hint = find_parameter_hint(errors->items[i].field, errors->items[i].text);
     return hint;
 }

@@ -118,7 +118,7 @@ static enum atl_code run_task(struct test *test, const struct atl_rpc *rpc, cons
         if (info.progress >= 0 && !test->is_cleaning)
             atl_task_progress(test->task, info.progress, "%s", info.progress_text);
     }
-    if (strcmp(atl_upid_outcome(info.exit), "error") == 0)
+    if (!compute_task_succeeded(&info))
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", info.exit);
     return ATL_OK;
 }

@@ -41,8 +41,8 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "VM %" PRIu32 " was changed while it was being created",
                         vmid);
     if (worker->file.main->config->protection)
-        return atl_fail(err, ATL_E_STATE, NULL, "unable to restore VM %" PRIu32 " - protection mode enabled",
-                        vmid);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                            "unable to restore VM %" PRIu32 " - protection mode enabled", vmid);
     if (compute_vm_is_active(worker))
         return atl_fail(err, ATL_E_STATE, NULL, "unable to restore VM %" PRIu32 " - the VM is running", vmid);
     const char **volumes = compute_file_volumes(&worker->file, vmid);

@@ -24,8 +24,8 @@ target_link_libraries(atoll-lxc-start PRIVATE PkgConfig::LXC)
 # which dominates the load time. Release builds therefore link the archives without their dependencies.
 # Sanitizers keep more code alive, so other builds link normally.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-  add_dependencies(atoll-lxc-start atl_io atl_upid)
-  target_link_libraries(atoll-lxc-start PRIVATE $<TARGET_FILE:atl_io> $<TARGET_FILE:atl_upid> atl_os atl_pure)
+  add_dependencies(atoll-lxc-start atl_io)
+  target_link_libraries(atoll-lxc-start PRIVATE $<TARGET_FILE:atl_io> atl_os atl_pure)
 else()
   target_link_libraries(atoll-lxc-start PRIVATE atl_io)
 endif()

@@ -195,13 +195,13 @@ void compute_ct_rpc_delete(struct atl_request *request, const ProtobufCMessage *
         code = compute_ha_check_removal(module->compute, &compute_ct_kind, in->vmid,
                                         in->has_purge && in->purge, &forget, &error);
     if (code == ATL_OK && doc.now->config->has_protection && doc.now->config->protection)
-        code = atl_fail(&error, ATL_E_STATE, NULL, "can't remove CT %" PRIu32 " - protection mode enabled",
-                        in->vmid);
+        code = atl_fail_for(&error, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                            "can't remove CT %" PRIu32 " - protection mode enabled", in->vmid);
     if (code == ATL_OK && !compute_guest_lock_is(lock, "destroyed"))
         code = compute_guest_check_unlocked(&compute_ct_kind, lock, &error);
     if (code == ATL_OK && !force && compute_ct_refresh_guest(module, in->vmid) != NULL)
-        code = atl_fail(&error, ATL_E_STATE, NULL, "unable to destroy CT %" PRIu32 " - container is running",
-                        in->vmid);
+        code = atl_fail_for(&error, ATL_REASON_CT_RUNS, NULL,
+                            "unable to destroy CT %" PRIu32 " - container is running", in->vmid);
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;

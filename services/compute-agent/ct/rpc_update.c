@@ -130,10 +130,10 @@ static void on_committed(const struct atl_txn_result *result, void *user)
     if (result->code != ATL_OK) {
         update_op->error = result->error;
         if (result->code == ATL_E_CONFLICT)
-            (void)atl_fail(&update_op->error, ATL_E_CONFLICT, NULL,
-                           "detected modified configuration - file changed by other user? Try again.");
+            (void)atl_fail_for(&update_op->error, ATL_REASON_DIGEST_CHANGED, NULL,
+                               "detected modified configuration - file changed by other user? Try again.");
         bool answer_lost = result->code == ATL_E_DEADLINE || result->code == ATL_E_UNAVAILABLE;
-        if (answer_lost && !atl_error_is_no_quorum(&result->error) && update_op->created_count > 0) {
+        if (answer_lost && result->error.reason != ATL_REASON_NO_QUORUM && update_op->created_count > 0) {
             (void)atl_fail(&update_op->error, result->code, NULL,
                            "%s; the change may have been saved, so its new volumes are kept (first: '%s')",
                            result->error.text, update_op->created[0]);

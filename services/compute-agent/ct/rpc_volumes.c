@@ -201,7 +201,7 @@ void compute_ct_volumes_changed(struct compute_ct_module *module, const struct a
     if (!module->swept || find_operation(info->parts.type) == NULL || compute_task_succeeded(info))
         return;
     /* The cache may not have the last write of a killed worker yet. */
-    if (strncmp(info->exit, "interrupted", 11) == 0 || has_journal(module, vmid))
+    if (info->outcome == ATL_OUTCOME_INTERRUPTED || has_journal(module, vmid))
         start_repair(module, vmid);
 }
 

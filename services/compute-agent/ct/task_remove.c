@@ -79,13 +79,13 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     if (!is_retry)
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (config->has_protection && config->protection)
-        return atl_fail(err, ATL_E_STATE, NULL, "can't remove CT %" PRIu32 " - protection mode enabled",
-                        worker->vmid);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                            "can't remove CT %" PRIu32 " - protection mode enabled", worker->vmid);
     if (!worker->driver->running(&worker->host, worker->vmid, &run))
         return config->template_ && !is_retry ? check_no_clones(worker, err) : ATL_OK;
     if (!force)
-        return atl_fail(err, ATL_E_STATE, NULL, "unable to destroy CT %" PRIu32 " - container is running",
-                        worker->vmid);
+        return atl_fail_for(err, ATL_REASON_CT_RUNS, NULL,
+                            "unable to destroy CT %" PRIu32 " - container is running", worker->vmid);
     return compute_ct_stop_guest(worker, config->hookscript, err);
 }
 

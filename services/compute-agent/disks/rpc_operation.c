@@ -46,7 +46,7 @@ static bool has_failed(const struct atl_task_info *info)
 
 static bool is_interrupted(const struct atl_task_info *info)
 {
-    return strncmp(info->exit, "interrupted", 11) == 0;
+    return info->outcome == ATL_OUTCOME_INTERRUPTED;
 }
 
 /* A clone that was stopped in the queue has never run, but has reserved its id. */

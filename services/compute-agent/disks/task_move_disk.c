@@ -204,7 +204,8 @@ static enum atl_code check_handover(struct compute_op *op, struct atl_error *err
     if (is_in_use(worker, disk))
         return atl_fail(err, ATL_E_STATE, "disk", "the running guest uses %s; detach it first", disk->name);
     if (worker->file.main->config->protection)
-        return atl_fail(err, ATL_E_STATE, "disk", "can't remove %s - protection mode enabled", disk->name);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, "disk",
+                            "can't remove %s - protection mode enabled", disk->name);
     ATL_TRY(check_disk(worker, disk, true, err));
     return compute_guest_check_no_clones(&worker->guest, disk->volid, err);
 }

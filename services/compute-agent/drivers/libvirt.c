@@ -80,8 +80,10 @@ static enum atl_code libvirt_fail(struct atl_error *err, const char *what)
     default:
         break;
     }
-    return atl_fail(err, code, NULL, "%s: %s", what,
-                    last != NULL && last->message != NULL ? last->message : "libvirt gave no reason");
+    const char *message = last != NULL && last->message != NULL ? last->message : "libvirt gave no reason";
+    if (what == NULL)
+        return atl_fail(err, code, NULL, "%s", message);
+    return atl_fail(err, code, NULL, "%s: %s", what, message);
 }
 
 /* --- connection -------------------------------------------------------------------------------------------
@@ -499,7 +501,7 @@ static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_devi
         result = virDomainDetachDeviceAlias(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
     else
         result = virDomainUpdateDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
-    return result < 0 ? libvirt_fail(err, "hotplug problem") : ATL_OK;
+    return result < 0 ? libvirt_fail(err, NULL) : ATL_OK;
 }
 
 static enum atl_code libvirt_add_iothread(void *self, uint32_t vmid, uint32_t id, struct atl_error *err)
@@ -549,9 +551,8 @@ static enum atl_code libvirt_set_vcpus(void *self, uint32_t vmid, uint32_t count
 {
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
     ATL_TRY(find_domain(self, vmid, &domain, err));
-    return virDomainSetVcpusFlags(domain, count, VIR_DOMAIN_AFFECT_LIVE) < 0
-               ? libvirt_fail(err, "hotplug problem")
-               : ATL_OK;
+    return virDomainSetVcpusFlags(domain, count, VIR_DOMAIN_AFFECT_LIVE) < 0 ? libvirt_fail(err, NULL)
+                                                                             : ATL_OK;
 }
 
 /* --- statistics --- */

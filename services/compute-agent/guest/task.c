@@ -160,8 +160,8 @@ enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest, bool 
     const atl_ns deadline = atl_clock_monotonic() + wait;
     struct atl_error error = {0};
     while (atl_treelock_wait(bus, name, owner, LOCK_TTL_MS, wait, &guest->lock, &error) != ATL_OK)
-        if (!wait_for_quorum || !atl_error_is_no_quorum(&error) || atl_clock_monotonic() >= deadline)
-            return atl_fail(err, error.code, NULL, "%s", error.text);
+        if (!wait_for_quorum || error.reason != ATL_REASON_NO_QUORUM || atl_clock_monotonic() >= deadline)
+            return atl_fail_from(err, &error, "%s", error.text);
     guest->locked_at = atl_clock_monotonic();
     return ATL_OK;
 }

@@ -17,7 +17,7 @@ static size_t copy_log(struct atl_task *task, struct atl_task_reader *reader, co
     if (atl_task_read_log(reader, upid, &arena, &part, NULL) != ATL_OK)
         return start;
     for (size_t i = 0; i < part.count; i++)
-        if (strncmp(part.lines[i], "TASK ", strlen("TASK ")) != 0)
+        if (atl_log_line_read(part.lines[i], NULL) != ATL_LINE_RESULT)
             atl_task_log(task, "%s", part.lines[i]);
     return start + part.count;
 }
@@ -30,7 +30,7 @@ static enum atl_code follow_download(struct atl_task *task, struct atl_task_read
         ATL_TRY(atl_task_status(reader, upid, &info, err));
         lines = copy_log(task, reader, upid, lines);
         if (info.state == ATL_TASK_STOPPED)
-            return strcmp(info.exit, "OK") == 0
+            return info.outcome == ATL_OUTCOME_OK
                        ? ATL_OK
                        : atl_fail(err, ATL_E_IO, NULL, "cannot download the image: %s", info.exit);
         if (info.progress >= 0)

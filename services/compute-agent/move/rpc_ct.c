@@ -196,7 +196,7 @@ void compute_ct_move_sweep_rest(struct compute_ct_module *module)
     for (size_t i = 0; i < tasks.count; i++) {
         const struct atl_task_info *info = &tasks.infos[i];
         uint64_t vmid = compute_ct_number(info->parts.id);
-        if (vmid != UINT64_MAX && strncmp(info->exit, "interrupted:", 12) == 0 &&
+        if (vmid != UINT64_MAX && info->outcome == ATL_OUTCOME_INTERRUPTED &&
             compute_guest_file(module->compute, &compute_ct_kind, (uint32_t)vmid) == NULL &&
             has_notes(&tasks, info) && !has_successor(&tasks, info))
             start_recovery(module, (uint32_t)vmid, info->upid);

@@ -499,7 +499,7 @@ static bool is_move(const struct atl_task_info *info)
 
 static bool is_interrupted(const struct atl_task_info *info)
 {
-    return is_move(info) && info->state == ATL_TASK_STOPPED && strncmp(info->exit, "interrupted", 11) == 0;
+    return is_move(info) && info->outcome == ATL_OUTCOME_INTERRUPTED;
 }
 
 static void start_recovery(struct compute_vm_module *qemu, const struct atl_task_info *info)

@@ -174,7 +174,7 @@ static enum atl_code poll_target(struct source *source, size_t index, struct atl
             text != NULL && compute_remote_offer_from_text(text, &offered, offer) && offered == index;
     } else if (json_object_get_boolean(json_object_object_get(data, "complete"))) {
         *ret_reached = true;
-        if (strcmp(result, "OK") != 0)
+        if (atl_outcome_from_text(result) != ATL_OUTCOME_OK)
             atl_task_warn(source->task->task, "the task on the target ended with: %s", result);
     } else {
         source->may_arrive = false;

@@ -166,16 +166,15 @@ static void start_child(struct bulk *bulk, struct child *child, const Atoll__Nod
 /* Repeats the warnings of a guest's task, so that the bulk task does not end with a plain OK. */
 static void pass_warnings(struct bulk *bulk, const Atoll__Node__V1__AllItem *item, const char *upid)
 {
-    static const char mark[] = "WARN: ";
+    const char *text = NULL;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_task_log_part log = {0};
     if (atl_task_read_log(bulk->reader, upid, &arena, &log, NULL) != ATL_OK)
         atl_task_warn(bulk->task, "%s %" PRIu32 ": its task ended with warnings", guest_label(item),
                       item->vmid);
     for (size_t i = 0; i < log.count; i++)
-        if (strncmp(log.lines[i], mark, strlen(mark)) == 0)
-            atl_task_warn(bulk->task, "%s %" PRIu32 ": %s", guest_label(item), item->vmid,
-                          log.lines[i] + strlen(mark));
+        if (atl_log_line_read(log.lines[i], &text) == ATL_LINE_WARNING)
+            atl_task_warn(bulk->task, "%s %" PRIu32 ": %s", guest_label(item), item->vmid, text);
 }
 
 /* Fills in the state and the exit status. A node that is briefly unreachable counts as still working. */
@@ -200,6 +199,7 @@ static enum atl_code read_remote_status(struct bulk *bulk, struct child *child, 
     const Atoll__Task__V1__GetStatusReply *reply = (const void *)output;
     if (reply->exitstatus != NULL) {
         info->state = ATL_TASK_STOPPED;
+        info->outcome = atl_outcome_from_text(reply->exitstatus);
         (void)atl_copy(info->exit, sizeof info->exit,
                        reply->exitstatus); /* came from a buffer of this size */
     }
@@ -235,7 +235,7 @@ static void poll_child(struct bulk *bulk, struct child *child)
         record_failure(bulk, item, error.text);
     else if (!compute_task_succeeded(&info))
         record_failure(bulk, item, info.exit);
-    else if (strcmp(info.exit, "OK") != 0)
+    else if (info.outcome == ATL_OUTCOME_WARNINGS)
         pass_warnings(bulk, item, child->upid);
     else
         atl_task_log(bulk->task, "%s %" PRIu32 ": %s", guest_label(item), item->vmid, info.exit);

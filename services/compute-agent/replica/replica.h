@@ -15,9 +15,6 @@
 struct compute_module;
 extern const struct compute_module compute_replica_module;
 
-/* The status of a run that gave way to another operation begins with this text. */
-#define COMPUTE_REPLICA_POSTPONED "postponed: "
-
 /* --- locks.c: locks of one guest on this node. A worker holds each at most once. --- */
 
 enum compute_replica_lock {

@@ -113,8 +113,7 @@ static void reply_status(struct replicas *replicas, struct atl_request *request,
     reply.started = info.parts.start;
     if (!reply.running && !compute_task_succeeded(&info))
         reply.error = info.exit;
-    pb_replication_run_status_set_postponed(
-        &reply, strncmp(info.exit, COMPUTE_REPLICA_POSTPONED, strlen(COMPUTE_REPLICA_POSTPONED)) == 0);
+    pb_replication_run_status_set_postponed(&reply, info.reason == ATL_REASON_POSTPONED);
     pb_replication_run_status_set_removes(&reply, was_removal(dir, arena));
     add_log(&reply, dir, arena);
     atl_request_reply(request, &reply.base);
@@ -227,8 +226,7 @@ static void on_task_changed(const struct atl_task_info *info, void *user)
         strcmp(info->parts.type, "replicate") == 0 ||
         ((strcmp(info->parts.type, "qmigrate") == 0 || strcmp(info->parts.type, "vzmigrate") == 0) &&
          atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, &arena)) != NULL);
-    if (replicas->swept && captures && info->state == ATL_TASK_STOPPED &&
-        strncmp(info->exit, "interrupted", strlen("interrupted")) == 0)
+    if (replicas->swept && captures && info->outcome == ATL_OUTCOME_INTERRUPTED)
         start_repair(replicas, "replicaclean", vmid);
 }
 

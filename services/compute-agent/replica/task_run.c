@@ -120,8 +120,10 @@ enum atl_code compute_replica_task_run(struct atl_task *task, const uint8_t *spe
     if (code == ATL_OK)
         return code;
     if (atl_task_stopped(task))
-        return atl_fail(err, code, NULL, COMPUTE_REPLICA_POSTPONED "another operation needs the guest");
-    return atl_fail(err, code, NULL, "%s%s", sync.postponed ? COMPUTE_REPLICA_POSTPONED : "", error.text);
+        return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "postponed: another operation needs the guest");
+    if (sync.postponed)
+        return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "postponed: %s", error.text);
+    return atl_fail(err, code, NULL, "%s", error.text);
 }
 
 static enum atl_code clean_capture(struct compute_replica_sync *sync, struct atl_error *err)

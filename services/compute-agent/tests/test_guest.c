@@ -33,6 +33,7 @@ static void both_kinds_report_a_lock_with_one_code(void **state)
     assert_int_equal(compute_guest_check_unlocked(&compute_vm_kind, NULL, &error), ATL_OK);
     assert_int_equal(compute_guest_check_unlocked(&compute_vm_kind, "migrate", &error), ATL_E_STATE);
     assert_string_equal(error.text, "VM is locked (migrate)");
+    assert_int_equal(error.reason, ATL_REASON_GUEST_MIGRATES);
     assert_int_equal(compute_guest_check_unlocked(&compute_ct_kind, "backup", &error), ATL_E_STATE);
     assert_string_equal(error.text, "CT is locked (backup)");
 }

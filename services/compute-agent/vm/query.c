@@ -96,7 +96,7 @@ static enum atl_code check_guest(const struct compute_vm_module *qemu, struct at
     ATL_TRY(compute_vm_load_config(qemu, vmid, atl_request_arena(request), &file, NULL, err));
     const Atoll__Qemu__V1__AgentOptions *agent = file.main->config->agent;
     if (needs_agent && (agent == NULL || !agent->has_enabled || !agent->enabled))
-        return atl_fail(err, ATL_E_STATE, NULL, "No QEMU guest agent configured");
+        return atl_fail_for(err, ATL_REASON_NO_GUEST_AGENT, NULL, "No QEMU guest agent configured");
     const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
     if (vm != NULL && vm->sample.unresponsive)
         return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is not responding: its QEMU process hangs",

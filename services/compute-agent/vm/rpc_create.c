@@ -309,12 +309,13 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
                                      &forget, err));
     const Atoll__Qemu__V1__Config *config = file.main->config;
     if (config->has_protection && config->protection)
-        return atl_fail(err, ATL_E_STATE, NULL, "can't remove VM %" PRIu32 " - protection mode enabled",
-                        in->vmid);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                            "can't remove VM %" PRIu32 " - protection mode enabled", in->vmid);
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
-        return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is running - destroy failed", in->vmid);
+        return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL, "VM %" PRIu32 " is running - destroy failed",
+                            in->vmid);
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     (*ret_spec)->has_skiplock = skiplock;
     (*ret_spec)->skiplock = skiplock;

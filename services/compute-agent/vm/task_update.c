@@ -479,17 +479,15 @@ static enum atl_code check_pool(struct compute_vm_task *worker, struct atl_error
 static void log_refusal(struct compute_vm_task *worker, const char *name, const char *reason,
                         struct atl_error *first)
 {
-    static const char prefix[] = COMPUTE_HOT_PROBLEM ": ";
-    if (strncmp(reason, prefix, strlen(prefix)) == 0)
-        reason += strlen(prefix);
     if (!compute_list_has("cpulimit,cpuunits,vcpus,memory,cloudinit,tablet", name) &&
         !compute_setting_given(worker->file.main->config, name))
         reason = atl_arena_format(&worker->arena, "error on hot-unplugging device '%s' - %s", name, reason);
-    const char *text = atl_arena_format(
-        &worker->arena, "%s: " COMPUTE_HOT_PROBLEM " - %s; the change is pending", name, reason);
-    atl_task_log(worker->task, "%s", text);
+    const char *text =
+        atl_arena_format(&worker->arena, "hotplug problem - %s; the change is pending", reason);
+    atl_task_log(worker->task, "%s: %s", name, text);
+    atl_task_refuse_parameter(worker->task, name, text);
     if (first->code == ATL_OK)
-        (void)atl_fail(first, ATL_E_STATE, name, "%s", text);
+        (void)atl_fail_for(first, ATL_REASON_HOTPLUG_REFUSED, name, "%s: %s", name, text);
 }
 
 /* Logs the state of devices that earlier changes tried to unplug. */
@@ -551,7 +549,8 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     log_earlier_unplugs(&hot);
     compute_vm_log_ignored(worker, change->set);
     compute_guest_free_volumes(&worker->guest, plan.freed, plan.freed_count);
-    return refusal.code == ATL_OK ? ATL_OK : atl_fail(err, refusal.code, refusal.field, "%s", refusal.text);
+    return refusal.code == ATL_OK ? ATL_OK
+                                  : atl_fail_for(err, refusal.reason, refusal.field, "%s", refusal.text);
 }
 
 /* A volume that the running guest already has becomes an unused disk, because it may hold data. */

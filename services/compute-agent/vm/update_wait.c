@@ -59,39 +59,37 @@ void compute_vm_start_task_and_wait(struct compute_vm_module *qemu, struct atl_r
     qemu->waits = wait;
 }
 
-/* The warnings of the task go into the answer. A line "net1: hotplug problem ..." is an error of that
- * parameter. */
-static void read_log(const struct compute_vm_wait *wait, struct atl_errors *errors)
+static void pass_warnings(const struct compute_vm_wait *wait)
 {
     struct atl_arena *arena = atl_request_arena(wait->request);
     struct atl_task_log_part log = {.limit = LOG_LINES_MAX};
     if (atl_task_read_log(wait->qemu->compute->reader, wait->upid, arena, &log, NULL) != ATL_OK)
         return; /* the exit status still tells the result */
-    for (size_t i = 0; i < log.count; i++) {
-        const char *line = log.lines[i];
-        size_t name = strcspn(line, ": ");
-        if (strncmp(line, "WARN: ", 6) == 0)
-            atl_request_warn(wait->request, "%s", line + 6);
-        else if (strncmp(line + name, ": " COMPUTE_HOT_PROBLEM, strlen(": " COMPUTE_HOT_PROBLEM)) == 0)
-            atl_errors_add(errors, atl_arena_strndup(arena, line, name), "%s", line + name + 2);
-    }
+    const char *text = NULL;
+    for (size_t i = 0; i < log.count; i++)
+        if (atl_log_line_read(log.lines[i], &text) == ATL_LINE_WARNING)
+            atl_request_warn(wait->request, "%s", text);
 }
 
 static void answer_end(const struct compute_vm_wait *wait, const struct atl_task_info *info)
 {
     struct atl_errors *errors = atl_arena_new(atl_request_arena(wait->request), struct atl_errors);
     struct atl_error error = {0};
-    read_log(wait, errors);
+    pass_warnings(wait);
+    if (info->reason == ATL_REASON_HOTPLUG_REFUSED)
+        atl_task_read_errors(wait->qemu->compute->reader, wait->upid, errors);
     if (compute_task_succeeded(info)) {
         const Atoll__Task__V1__Nothing nothing = pb_task_nothing();
         const Atoll__Task__V1__TaskRef no_task = pb_task_task_ref();
         atl_request_reply(wait->request, wait->timer != NULL ? &no_task.base : &nothing.base);
-    } else if (errors->count > 0 && strstr(info->exit, COMPUTE_HOT_PROBLEM) != NULL) {
+    } else if (errors->count > 0) {
         (void)atl_fail(&error, ATL_E_INVALID, NULL, "Parameter verification failed.");
         atl_request_fail(wait->request, &error, errors);
     } else {
-        bool changed = strncmp(info->exit, "detected modified", 17) == 0;
-        (void)atl_fail(&error, changed ? ATL_E_CONFLICT : ATL_E_STATE, NULL, "%s", info->exit);
+        const struct atl_error cause = {.code = info->reason == ATL_REASON_DIGEST_CHANGED ? ATL_E_CONFLICT
+                                                                                          : ATL_E_STATE,
+                                        .reason = info->reason};
+        (void)atl_fail_from(&error, &cause, "%s", info->exit);
         atl_request_fail(wait->request, &error, NULL);
     }
 }

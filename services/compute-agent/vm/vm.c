@@ -503,7 +503,7 @@ static void task_changed(void *self, const struct atl_task_info *info)
     }
     if (info->state != ATL_TASK_STOPPED)
         return;
-    if (strcmp(info->parts.type, "qmshutdown") == 0 && strncmp(info->exit, "WARNINGS", 8) == 0)
+    if (strcmp(info->parts.type, "qmshutdown") == 0 && info->outcome == ATL_OUTCOME_WARNINGS)
         atl_log(ATL_WARNING, "guest-forced-off", "VM %s did not shut down and was powered off by force (%s)",
                 info->parts.id, info->upid);
     compute_vm_wait_ended(qemu, info);

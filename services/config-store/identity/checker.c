@@ -92,7 +92,7 @@ static enum atl_code check_exit(const struct atl_process_end *end, struct atl_er
     if (code == RIGHT)
         return ATL_OK;
     if (code == WRONG)
-        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "authentication failure");
+        return atl_fail_for(err, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
     if (code == NO_RIGHTS)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "realm 'pam' cannot check passwords: its helper needs root privileges");
@@ -143,7 +143,7 @@ static enum atl_code check_stored_hash(struct job *job)
     bool old = false;
     bool matches = config_password_matches(job->has_hash ? job->hash : nobody, job->password, &old);
     if (!matches || !job->has_hash)
-        return atl_fail(&job->result.error, ATL_E_UNAUTHENTICATED, NULL, "authentication failure");
+        return atl_fail_for(&job->result.error, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
     if (old && !job->needs_hash)
         old = config_password_hash(job->password, job->result.hash, NULL) ==
               ATL_OK; /* on failure, keep the old hash */

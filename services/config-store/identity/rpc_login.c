@@ -181,7 +181,7 @@ static void on_checked(const struct config_check_result *result, void *user)
     struct config_login *login = user;
     struct atl_subject subject;
     if (result->code == ATL_E_UNAUTHENTICATED) {
-        config_login_refuse(login, strcmp(result->error.text, "authentication failure") == 0
+        config_login_refuse(login, result->error.reason == ATL_REASON_WRONG_PASSWORD
                                        ? "wrong password or unknown user"
                                        : result->error.text);
     } else if (result->code != ATL_OK) {

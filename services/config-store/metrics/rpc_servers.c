@@ -109,8 +109,8 @@ static bool update_server(struct config_edit *edit, const void *input)
     if (!read_servers(config_store_ahead(edit->config->store), edit->request, &servers, digest))
         return false;
     if (params->digest != NULL && strcmp(params->digest, digest) != 0) {
-        (void)atl_fail(&error, ATL_E_CONFLICT, NULL,
-                       "detected modified configuration - file changed by other user? Try again.");
+        (void)atl_fail_for(&error, ATL_REASON_DIGEST_CHANGED, NULL,
+                           "detected modified configuration - file changed by other user? Try again.");
         return config_edit_refuse(edit, &error);
     }
     if (config_servers_update(&servers, params, &error) != ATL_OK)

@@ -61,11 +61,15 @@ static void on_confirmed(enum atl_code code, const struct atl_error *error, void
 {
     const struct get_op *get_op = user;
     (void)error; /* its text is specific to etcd */
-    if (code == ATL_OK)
+    if (code == ATL_OK) {
         config_answer_file(get_op->config, get_op->request, get_op->path);
-    else
-        config_refuse(get_op->request, code, NULL,
-                      "the cluster has no quorum: this node cannot confirm that its data is current");
+        return;
+    }
+    struct atl_error refusal = {.code = code,
+                                .reason = code == ATL_E_UNAVAILABLE ? ATL_REASON_NO_QUORUM : ATL_REASON_NONE};
+    (void)atl_fail_from(&refusal, &refusal,
+                        "the cluster has no quorum: this node cannot confirm that its data is current");
+    atl_request_fail(get_op->request, &refusal, NULL);
 }
 
 static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)

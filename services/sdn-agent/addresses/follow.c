@@ -4,6 +4,7 @@
 
 #include "addresses/state.h"
 #include "io/log.h"
+#include "pure/files.h"
 #include "pure/fnv.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
@@ -49,8 +50,7 @@ static void read_guest(const char *path, const struct atl_file *file, void *user
     if (place.vmid == 0)
         return;
     const char *text = place.is_local ? atl_tree_cache_plain(file) : "";
-    place.is_incomplete =
-        strstr(text, "\nlock: create") != NULL || strncmp(text, "lock: create", strlen("lock: create")) == 0;
+    place.is_incomplete = atl_file_has_lock(text, "create");
     walk->guests = atl_arena_grow(walk->arena, walk->guests, walk->count, &walk->capacity, sizeof place);
     walk->guests[walk->count++] = place;
     if (place.is_local)

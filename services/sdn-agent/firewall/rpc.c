@@ -36,8 +36,9 @@ static enum atl_code check_guest(const struct sdn *sdn, const struct atl_rpc *rp
     const bool is_container = strstr(rpc->path, "/lxc/") != NULL;
     return guest.file != NULL && guest.is_container == is_container
                ? ATL_OK
-               : atl_fail(err, ATL_E_ABSENT, NULL, "Configuration file 'nodes/%s/%s/%s.conf' does not exist",
-                          sdn->node, is_container ? "lxc" : "qemu-server", vmid);
+               : atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL,
+                              "Configuration file 'nodes/%s/%s/%s.conf' does not exist", sdn->node,
+                              is_container ? "lxc" : "qemu-server", vmid);
 }
 
 enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,

@@ -208,7 +208,7 @@ static bool may_retry(const struct act_op *act, const struct atl_wait *connectio
 {
     if (act->error.code == ATL_E_UNAVAILABLE)
         return !act->was_sent && !atl_wait_is_over(connection);
-    return act->error.code == ATL_E_CONFLICT && strstr(act->error.text, "has not ended") != NULL;
+    return act->error.reason == ATL_REASON_CHANGE_IN_PROGRESS;
 }
 
 enum atl_code storage_ceph_act(struct storage_ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
@@ -220,7 +220,7 @@ enum atl_code storage_ceph_act(struct storage_ceph_op *op, const char *node, Ato
     struct act_op act = {.op = op};
     while (call_node(&act, node, job) != ATL_OK)
         if (!may_retry(&act, &connection) || !atl_wait_pause(&wait))
-            return atl_fail(err, act.error.code, NULL, "%s: %s", node, act.error.text);
+            return atl_fail_from(err, &act.error, "%s: %s", node, act.error.text);
     if (act.report->warning != NULL)
         atl_task_warn(op->task, "%s: %s", node, act.report->warning);
     if (ret_report != NULL)

@@ -124,7 +124,7 @@ static enum atl_code take_step(struct setup_op *setup, const Atoll__Ceph__V1__St
     if (strcmp(step->action, "pool") == 0)
         return add_pool(setup, step->target, err);
     const enum atl_code code = add_osd(setup, step, err);
-    return code == ATL_E_CONFLICT && strstr(err->text, "of Ceph uses it") != NULL ? ATL_OK : code;
+    return code != ATL_OK && err->reason == ATL_REASON_DISK_IS_OSD ? ATL_OK : code;
 }
 
 static bool is_ready(struct storage_ceph_op *op, const struct storage_ceph_goal *goal, struct atl_error *err)

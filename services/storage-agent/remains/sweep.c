@@ -4,6 +4,7 @@
 
 #include "bus/directory.h"
 #include "io/scheduler.h"
+#include "pure/files.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
 #include "tree/txn.h"
@@ -43,7 +44,7 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
         return;
     const char *id = atl_arena_format(&sweeper->arena, "%" PRIu32, vmid);
     atl_list_append(&sweeper->guests, id, &sweeper->arena);
-    if (strstr(file->bytes, "lock: create\n") != NULL || strstr(file->bytes, "lock: restore\n") != NULL)
+    if (atl_file_has_lock(file->bytes, "create") || atl_file_has_lock(file->bytes, "restore"))
         atl_list_add(&sweeper->reserved, id, &sweeper->arena);
 }
 

@@ -113,9 +113,11 @@ static enum atl_code exchange(const char *line, int lock, atomic_uint *progress,
         shutdown(fd, SHUT_WR) != 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "storage-worker is not available");
     ATL_TRY(read_reply(fd, progress, arena, &reply, err));
-    if (reply->error != NULL)
-        return atl_fail(err, atl_worker_error_from_text(reply->error), NULL, "%s",
-                        reply->message != NULL ? reply->message : reply->error);
+    if (reply->error != NULL) {
+        const struct atl_error cause = {.code = atl_worker_error_from_text(reply->error),
+                                        .reason = atl_reason_from_number(reply->reason)};
+        return atl_fail_from(err, &cause, "%s", reply->message != NULL ? reply->message : reply->error);
+    }
     *ret_reply = reply;
     return ATL_OK;
 }

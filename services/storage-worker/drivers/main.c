@@ -75,7 +75,8 @@ static enum atl_code run_locked(struct worker_call *call, worker_verb_fn *fn, st
         fd = worker_try_lock(path);
     }
     if (fd < 0 && volume != NULL)
-        return atl_fail(err, ATL_E_CONFLICT, NULL, "an earlier change of '%s' has not ended", volume);
+        return atl_fail_for(err, ATL_REASON_CHANGE_IN_PROGRESS, NULL,
+                            "an earlier change of '%s' has not ended", volume);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "it has not answered an earlier request");
     const enum atl_code code = fn(call, err);
@@ -147,6 +148,8 @@ static bool answer_request(const char *run_dir, const char *state_dir, atl_ns st
         call.out = pb_storage_worker_reply_new(&arena);
         pb_storage_worker_reply_set_error(call.out, atl_worker_error_to_text(code));
         call.out->message = error.text;
+        if (error.reason != ATL_REASON_NONE)
+            pb_storage_worker_reply_set_reason(call.out, error.reason);
     }
     /* The offer comes before the reply, because the agent may send its next request at once. */
     const bool stays = (code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_EXISTS) &&

@@ -5,6 +5,7 @@
 
 #include "atoll/backup/v1/job_state.msg.h"
 #include "core/jobs/file.h"
+#include "pure/upid.h"
 
 enum { DAY = 86400 };
 
@@ -183,10 +184,11 @@ void backup_schedule_start(struct backup_schedule *schedule, Atoll__Backup__V1__
 void backup_schedule_end(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *exit)
 {
     pb_backup_node_run_set_running(run, false);
-    if (strcmp(exit, "OK") == 0)
+    const enum atl_outcome outcome = atl_outcome_from_text(exit);
+    if (outcome == ATL_OUTCOME_OK)
         set_result(schedule, run, "ok", NULL);
     else
-        set_result(schedule, run, strncmp(exit, "WARNINGS", 8) == 0 ? "warning" : "failed", exit);
+        set_result(schedule, run, outcome == ATL_OUTCOME_WARNINGS ? "warning" : "failed", exit);
 }
 
 uint32_t backup_spread_delay(uint32_t vmid, uint32_t spread_minutes)

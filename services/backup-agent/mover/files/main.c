@@ -82,7 +82,7 @@ int main(void)
     else if (drop_privileges(&error) == ATL_OK && run_job(job, &has_reused, &error) == ATL_OK)
         return 0;
     (void)fprintf(stderr, "%s\n", error.text);
-    if (strcmp(error.text, ATL_FILE_STREAM_ENDED) == 0)
+    if (error.reason == ATL_REASON_STREAM_ENDED)
         return ATL_FILE_STREAM_BROKEN;
     return has_reused && (error.code == ATL_E_INVALID || error.code == ATL_E_ABSENT) ? ATL_FILE_STREAM_RETRY
                                                                                      : 1;

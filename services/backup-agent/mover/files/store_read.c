@@ -134,7 +134,7 @@ static enum atl_code answer_requests(struct read_op *op, int stream_fd, struct a
     while (atl_read_all(stream_fd, &request, sizeof request) == (ssize_t)sizeof request) {
         ATL_TRY(read_piece(op, &request, buffer, err));
         if (!atl_write_all(stream_fd, buffer, request.size))
-            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, ATL_FILE_STREAM_ENDED);
+            return atl_fail_for(err, ATL_REASON_STREAM_ENDED, NULL, ATL_FILE_STREAM_ENDED);
     }
     return ATL_OK;
 }

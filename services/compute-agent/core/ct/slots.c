@@ -406,7 +406,7 @@ enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_
     if (running)
         return atl_fail(err, ATL_E_STATE, "force", "CT %" PRIu32 " is running; stop it first", vmid);
     if (doc->now->config->protection)
-        return atl_fail(err, ATL_E_STATE, "force", "can't overwrite CT %" PRIu32 " - protection mode enabled",
-                        vmid);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, "force",
+                            "can't overwrite CT %" PRIu32 " - protection mode enabled", vmid);
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
 }

@@ -373,8 +373,8 @@ static enum atl_code check_freed(const struct compute_ct_doc *doc, struct comput
         if (!is_needed(doc, change->freed[i]))
             freed[count++] = change->freed[i];
     if (count > 0 && doc->now->config->has_protection && doc->now->config->protection)
-        return atl_fail(err, ATL_E_STATE, NULL, "can't remove volume '%s' - protection mode enabled",
-                        freed[0]);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                            "can't remove volume '%s' - protection mode enabled", freed[0]);
     change->freed = freed;
     change->freed_count = count;
     return ATL_OK;

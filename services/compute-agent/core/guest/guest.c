@@ -61,13 +61,24 @@ bool compute_guest_lock_is(const char *lock, const char *name)
     return lock != NULL && strcmp(lock, name) == 0;
 }
 
+static enum atl_reason lock_reason(const struct compute_guest_kind *kind, const char *lock)
+{
+    if (compute_guest_lock_is(lock, "migrate"))
+        return ATL_REASON_GUEST_MIGRATES;
+    if (compute_guest_lock_is(lock, ATL_IMPORT_LOCK))
+        return ATL_REASON_GUEST_IS_IMPORTED;
+    if (kind == &compute_vm_kind)
+        return compute_guest_lock_is(lock, "suspended") ? ATL_REASON_VM_HIBERNATES : ATL_REASON_VM_IS_LOCKED;
+    return compute_guest_lock_is(lock, "mounted") ? ATL_REASON_CT_IS_MOUNTED : ATL_REASON_CT_IS_LOCKED;
+}
+
 enum atl_code compute_guest_check_unlocked(const struct compute_guest_kind *kind, const char *lock,
                                            struct atl_error *err)
 {
     if (lock == NULL)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "%s is locked (%s)%s", kind->label, lock,
-                    compute_guest_lock_is(lock, ATL_IMPORT_LOCK) ? "; " ATL_IMPORT_ADVICE : "");
+    return atl_fail_for(err, lock_reason(kind, lock), NULL, "%s is locked (%s)%s", kind->label, lock,
+                        compute_guest_lock_is(lock, ATL_IMPORT_LOCK) ? "; " ATL_IMPORT_ADVICE : "");
 }
 
 bool compute_guest_lock_binds(const char *lock, bool skiplock)
@@ -77,7 +88,7 @@ bool compute_guest_lock_binds(const char *lock, bool skiplock)
 
 enum atl_code compute_guest_fail_absent(const char *path, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_ABSENT, NULL, "Configuration file '%s' does not exist", path);
+    return atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL, "Configuration file '%s' does not exist", path);
 }
 
 enum atl_code compute_guest_fail_exists(const struct compute_guest_kind *kind, const char *node,

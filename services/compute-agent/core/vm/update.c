@@ -600,7 +600,8 @@ static enum atl_code check_name(const struct update *update, const char *field, 
                 (update->change->force && find_disk(update, update->pending, name) != NULL);
     bool guarded = update->main->has_protection && update->main->protection;
     if (disk && guarded && strcmp(field, "delete") == 0)
-        return atl_fail(err, ATL_E_STATE, field, "can't remove disk '%s' - protection mode enabled", name);
+        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, field,
+                            "can't remove disk '%s' - protection mode enabled", name);
     return ATL_OK;
 }
 

@@ -39,9 +39,6 @@ enum compute_hot_kind {
 };
 
 enum { COMPUTE_HOT_MAX = 128 };
-/* Clients match this text to detect a failed hotplug. */
-#define COMPUTE_HOT_PROBLEM "hotplug problem"
-
 /* Actions for the caller: hotplug before it writes the new file, and free volumes afterwards. */
 struct compute_update_plan {
     struct {

@@ -107,7 +107,7 @@ static enum atl_code fetch_piece(const struct fill_op *op, const struct atl_file
     if (got == (ssize_t)request->size)
         return ATL_OK;
     if (!is_archive)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, ATL_FILE_STREAM_ENDED);
+        return atl_fail_for(err, ATL_REASON_STREAM_ENDED, NULL, ATL_FILE_STREAM_ENDED);
     return atl_fail(err, ATL_E_IO, NULL, "cannot read the archive: %s",
                     got < 0 ? strerror(errno) : "it ends too early");
 }

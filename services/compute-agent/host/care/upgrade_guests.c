@@ -74,7 +74,7 @@ static enum atl_code wait_for_task(struct compute_host *host, const char *node, 
         const char *exit =
             code == ATL_OK ? ((const Atoll__Task__V1__GetStatusReply *)output)->exitstatus : NULL;
         if (exit != NULL)
-            return strcmp(exit, "OK") == 0 || strncmp(exit, "WARNINGS", 8) == 0
+            return atl_outcome_is_success(atl_outcome_from_text(exit))
                        ? ATL_OK
                        : atl_fail(err, ATL_E_STATE, NULL, "%s", exit);
     }

@@ -108,7 +108,8 @@ static enum atl_code check_node(struct admission *admission, struct atl_error *e
         return atl_fail(err, ATL_E_INVALID, "link0",
                         "give an address at which the other nodes can reach the node");
     if (!writable)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the cluster has no quorum: joining is not possible");
+        return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
+                            "the cluster has no quorum: joining is not possible");
     ATL_TRY(check_guests(admission, err));
     return add_to_conf(admission, err);
 }
@@ -119,7 +120,8 @@ static enum atl_code check_witness(struct admission *admission, struct atl_error
     bool writable = false;
     (void)config_store_age(admission->cluster->config->store, &writable);
     if (!writable)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the cluster has no quorum: joining is not possible");
+        return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
+                            "the cluster has no quorum: joining is not possible");
     ATL_TRY(config_cluster_conf(admission->cluster, admission->arena, conf, err));
     ATL_TRY(config_witness_check_address(conf, admission->links[0], err));
     return config_pki_key_hash(admission->csr, admission->key, err);

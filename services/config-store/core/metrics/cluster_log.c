@@ -15,8 +15,9 @@ static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task,
     Atoll__Metrics__V1__LogRow *row = pb_metrics_log_row_new(arena);
     const char *status = task->row.status != NULL ? task->row.status : "unknown";
     int64_t priority = PRIORITY_INFO;
-    if (end && strcmp(status, "OK") != 0)
-        priority = strncmp(status, "WARNINGS", 8) == 0 ? PRIORITY_WARNING : PRIORITY_ERROR;
+    const enum atl_outcome outcome = atl_outcome_from_text(status);
+    if (end && outcome != ATL_OUTCOME_OK)
+        priority = outcome == ATL_OUTCOME_WARNINGS ? PRIORITY_WARNING : PRIORITY_ERROR;
     row->id = atl_arena_format(arena, "%s%d", task->row.upid, end);
     row->msg = end ? atl_arena_format(arena, "end task %s %s", task->row.upid, status)
                    : atl_arena_format(arena, "starting task %s", task->row.upid);

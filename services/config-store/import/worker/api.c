@@ -179,9 +179,10 @@ static enum atl_code poll_task(struct followed_task *task, struct atl_error *err
         if (atl_json_number(atl_json_at(lines, i), "n") <= task->lines || strcmp(text, "no content") == 0)
             continue;
         task->lines++;
-        if (atl_text_after(text, "WARN: ") != NULL)
-            atl_task_warn(task->side->worker->task, "%s: %s", task->node, atl_text_after(text, "WARN: "));
-        else if (atl_text_after(text, "TASK ") == NULL)
+        const enum atl_log_line kind = atl_log_line_read(text, &text);
+        if (kind == ATL_LINE_WARNING)
+            atl_task_warn(task->side->worker->task, "%s: %s", task->node, text);
+        else if (kind == ATL_LINE_PLAIN)
             atl_task_log(task->side->worker->task, "  %s: %s", task->node, text);
     }
     const char *result = atl_json_text(status, "exitstatus");
@@ -214,7 +215,7 @@ static enum atl_code follow_task(struct followed_task *task, struct atl_error *e
         else if (atl_clock_monotonic() - heard > SILENCE_MAX)
             return ATL_E_UNAVAILABLE;
     }
-    if (strcmp(task->result, "OK") == 0 || atl_text_after(task->result, "WARNINGS") != NULL)
+    if (atl_outcome_is_success(atl_outcome_from_text(task->result)))
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "%s", task->result);
 }

@@ -37,6 +37,13 @@ static void fail_write(struct config_etcd_write *write, enum config_shared_outco
     finish_write(write);
 }
 
+static void fail_without_quorum(struct config_etcd_write *write)
+{
+    write->result = (struct config_shared_result){.outcome = CONFIG_SHARED_FAILED};
+    (void)atl_fail_for(&write->result.error, ATL_REASON_NO_QUORUM, NULL, NO_QUORUM);
+    finish_write(write);
+}
+
 /* etcd has decided. The callback waits until the local copy has reached wait_for. */
 static void set_outcome(struct config_etcd_write *write, enum config_shared_outcome outcome, int64_t number,
                         int64_t wait_for)
@@ -117,7 +124,7 @@ static void on_again(void *user)
     else if (can_wait_for_leader(write))
         schedule_retry(write);
     else
-        fail_write(write, CONFIG_SHARED_FAILED, ATL_E_UNAVAILABLE, NO_QUORUM);
+        fail_without_quorum(write);
 }
 
 /* An attempt may still be applied: repeats it until the deadline. */
@@ -175,7 +182,7 @@ static void handle_failed_call(struct config_etcd_write *write, const struct atl
     if (!write->open && answer->code == ATL_E_UNAVAILABLE && can_wait_for_leader(write)) {
         schedule_retry(write);
     } else if (!write->open && answer->code == ATL_E_UNAVAILABLE) {
-        fail_write(write, CONFIG_SHARED_FAILED, ATL_E_UNAVAILABLE, NO_QUORUM);
+        fail_without_quorum(write);
     } else if (!write->open) {
         if (answer->code == ATL_E_ABSENT) /* the lease has expired */
             backend->lease = 0;
@@ -285,6 +292,12 @@ static void refuse_write(struct config_etcd_write *write, enum atl_code code, co
     write->again = atl_loop_timer(write->backend->loop, 0, 0, on_refused, write);
 }
 
+static void refuse_without_quorum(struct config_etcd_write *write)
+{
+    refuse_write(write, ATL_E_UNAVAILABLE, NO_QUORUM);
+    write->result.error.reason = ATL_REASON_NO_QUORUM;
+}
+
 void config_etcd_submit(void *self, const struct config_plan *plan, const uint8_t id[CONFIG_REQUEST_ID_SIZE],
                         config_shared_done_fn *fn, void *user)
 {
@@ -301,7 +314,7 @@ void config_etcd_submit(void *self, const struct config_plan *plan, const uint8_
         refuse_write(write, ATL_E_LIMIT,
                      "the cluster's store is filled to 80 %: it accepts only deletions until space is free");
     else if (!can_wait_for_leader(write))
-        refuse_write(write, ATL_E_UNAVAILABLE, NO_QUORUM);
+        refuse_without_quorum(write);
     else if (backend->unreadable)
         refuse_write(write, ATL_E_STATE, backend->why);
     else if (backend->lease == 0)

@@ -316,9 +316,11 @@ char *worker_disk_path(const Atoll__Disk__V1__Disk *disk)
 
 enum atl_code worker_disk_check(const Atoll__Disk__V1__Disk *disk, bool needs_empty, struct atl_error *err)
 {
+    const struct atl_error in_use = {
+        .code = ATL_E_CONFLICT, .reason = disk->n_osdid_list > 0 ? ATL_REASON_DISK_IS_OSD : ATL_REASON_NONE};
     if (disk->n_users > 0)
-        return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' is already in use: %s",
-                        worker_disk_path(disk), disk->users[0]);
+        return atl_fail_from(err, &in_use, "device '%s' is already in use: %s", worker_disk_path(disk),
+                             disk->users[0]);
     if (needs_empty && disk->used != NULL)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' is not empty (%s); wipe it first",
                         worker_disk_path(disk), disk->n_contents > 0 ? disk->contents[0] : disk->used);

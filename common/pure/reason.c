@@ -1,0 +1,39 @@
+/* The table of released messages and their reasons. */
+#include "pure/reason.h"
+
+#include <string.h>
+
+/* The first match counts. Older nodes send these texts, so a row stays even if its message changes. */
+static const struct {
+    const char *fragment;
+    enum atl_reason reason;
+} released[] = {
+    {"has no quorum", ATL_REASON_NO_QUORUM},
+    {"detected modified configuration", ATL_REASON_DIGEST_CHANGED},
+    {"has not ended", ATL_REASON_CHANGE_IN_PROGRESS},
+    {"of Ceph uses it", ATL_REASON_DISK_IS_OSD},
+    {"postponed: ", ATL_REASON_POSTPONED},
+    {"locked (migrate)", ATL_REASON_GUEST_MIGRATES},
+    {"is locked (import)", ATL_REASON_GUEST_IS_IMPORTED},
+    {"VM is locked (suspended)", ATL_REASON_VM_HIBERNATES},
+    {"CT is locked (mounted)", ATL_REASON_CT_IS_MOUNTED},
+    {"VM is locked", ATL_REASON_VM_IS_LOCKED},
+    {"CT is locked", ATL_REASON_CT_IS_LOCKED},
+    {"is running - destroy failed", ATL_REASON_VM_RUNS},
+    {"- container is running", ATL_REASON_CT_RUNS},
+    {"protection mode enabled", ATL_REASON_GUEST_IS_PROTECTED},
+    {"No QEMU guest agent configured", ATL_REASON_NO_GUEST_AGENT},
+    {"Configuration file '", ATL_REASON_NO_SUCH_GUEST},
+    {"Sys.Modify", ATL_REASON_NEEDS_SYS_MODIFY},
+    {"does not exist", ATL_REASON_ABSENT},
+    {"already exists", ATL_REASON_EXISTS},
+};
+
+enum atl_reason atl_reason_from_text(enum atl_code code, const char *text)
+{
+    for (size_t i = 0; i < ATL_COUNT(released); i++)
+        if ((code == ATL_E_UNKNOWN || code == atl_reason_code(released[i].reason)) &&
+            strstr(text, released[i].fragment) != NULL)
+            return released[i].reason;
+    return ATL_REASON_NONE;
+}
