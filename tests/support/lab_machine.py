@@ -192,7 +192,7 @@ class Machine:
 
     def command(self) -> list[str]:
         mac = f"52:54:00:78:00:{self.number:02x}"
-        return ["qemu-system-x86_64", "-name", self.name, "-machine", "q35", "-accel", "tcg,thread=multi,tb-size=256",
+        return ["qemu-system-x86_64", "-name", self.name, "-machine", "q35", "-accel", "tcg,thread=multi,tb-size=2000",
                 "-cpu", CPU, "-smp", str(self.cpus), "-m", str(self.memory_mib),
                 "-nodefaults", "-display", "none", "-no-user-config",
                 "-kernel", os.path.join(self.image_folder, "vmlinuz"), "-initrd", os.path.join(self.image_folder, "initrd"),
