@@ -2,12 +2,13 @@
 #include <unistd.h>
 
 #include "atoll/bus/v1/bus.msg.h"
+#include "bus/handlers.h"
 #include "bus/internal.h"
 
-static void handle_ping(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_ping(struct atl_bus *bus, struct atl_request *request,
+                        const Atoll__Bus__V1__PingRequest *in)
 {
-    (void)input;
-    const struct atl_bus *bus = user;
+    (void)in;
     Atoll__Bus__V1__PingReply reply = pb_bus_ping_reply();
     reply.service = bus->service;
     reply.node = bus->node;
@@ -17,11 +18,11 @@ static void handle_ping(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(bus_v1_Health, struct atl_bus, .Ping = handle_ping);
+
 void atl_bus_serve_builtin(struct atl_bus *bus)
 {
-    static const struct atl_handler health[] = {{"Ping", handle_ping}};
-    static const struct atl_handler events[] = {{"Replay", atl_bus_replay}};
-    atl_bus_serve(bus, &atl_svc_bus_v1_Health, health, ATL_COUNT(health), bus);
+    ATL_SERVE(bus, bus_v1_Health, bus);
     /* A service without a publisher answers Replay with UNIMPLEMENTED. */
-    atl_bus_serve(bus, &atl_svc_bus_v1_Events, events, bus->publisher != NULL ? ATL_COUNT(events) : 0, bus);
+    atl_bus_serve_all(bus, &atl_svc_bus_v1_Events, bus->publisher != NULL ? atl_bus_replay : NULL, bus);
 }

@@ -155,7 +155,10 @@ struct atl_handler {
     atl_handler_fn *fn;
 };
 
-/* Registers the handlers of one contract service. Methods without a handler answer UNIMPLEMENTED. */
+/* Registers one function for all methods of a service. Most services use bus/handlers.h instead. */
+void atl_bus_serve_all(struct atl_bus *bus, const struct atl_service *service, atl_handler_fn *fn,
+                       void *user);
+/* Registers handlers by the names of their methods. The other methods answer UNIMPLEMENTED. */
 void atl_bus_serve(struct atl_bus *bus, const struct atl_service *service, const struct atl_handler *handlers,
                    size_t count, void *user);
 
@@ -188,7 +191,8 @@ void atl_request_hold(struct atl_request *request, atl_ns timeout_ns, atl_hold_f
  * ATL_REPLY_WARNINGS_MAX, the last entry says how many were left out. */
 ATL_PRINTF(2, 3) void atl_request_warn(struct atl_request *request, const char *format, ...);
 
-void atl_request_reply(struct atl_request *request, const ProtobufCMessage *output); /* frees the request */
+/* Both functions free the request. The first returns ATL_OK, so that a handler can end with it. */
+enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output);
 void atl_request_fail(struct atl_request *request, const struct atl_error *error,
                       const struct atl_errors *fields);
 

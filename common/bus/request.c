@@ -140,7 +140,7 @@ static void move_to_frame(struct atl_buf *bytes, zmq_msg_t *ret_frame)
     atl_assert(rc == 0); /* fails only when out of memory */
 }
 
-void atl_request_reply(struct atl_request *request, const ProtobufCMessage *output)
+enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output)
 {
     atl_assert(request->state != ATL_BUS_WAITING);
     atl_assert(output->descriptor == request->method->rpc->output->descriptor);
@@ -151,7 +151,7 @@ void atl_request_reply(struct atl_request *request, const ProtobufCMessage *outp
         struct atl_error error;
         (void)atl_fail(&error, ATL_E_LIMIT, NULL, "the answer is larger than %d bytes", ATL_BUS_MESSAGE_MAX);
         atl_request_fail(request, &error, NULL);
-        return;
+        return ATL_OK;
     }
     atl_bus_header reply;
     Atoll__Bus__V1__Revision revision;
@@ -166,6 +166,7 @@ void atl_request_reply(struct atl_request *request, const ProtobufCMessage *outp
     else
         atl_bus_message_pack_sized(output, size, &payload);
     send_reply(request, ATL_OK, &header, &payload);
+    return ATL_OK;
 }
 
 void atl_request_fail(struct atl_request *request, const struct atl_error *error,

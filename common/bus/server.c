@@ -46,6 +46,13 @@ void atl_bus_add_method(struct atl_bus *bus, const struct atl_bus_method *method
     bus->method_count++;
 }
 
+void atl_bus_serve_all(struct atl_bus *bus, const struct atl_service *service, atl_handler_fn *fn, void *user)
+{
+    for (uint32_t i = 0; i < service->count; i++)
+        atl_bus_add_method(bus,
+                           &(const struct atl_bus_method){.rpc = &service->rpcs[i], .fn = fn, .user = user});
+}
+
 void atl_bus_serve(struct atl_bus *bus, const struct atl_service *service, const struct atl_handler *handlers,
                    size_t count, void *user)
 {

@@ -2,7 +2,7 @@
  * State and helpers that all modules of backup-agent share.
  *
  * A module is one const table. backup_start() opens the shared state, then each module; a module registers
- * its methods with atl_bus_serve() in open(). All functions run in the loop's thread. Task workers are
+ * its methods with ATL_SERVE() in open(). All functions run in the loop's thread. Task workers are
  * separate processes (common/task/task.h) and have no struct backup_agent.
  */
 #ifndef BACKUP_H

@@ -2,7 +2,7 @@
  * State and helpers that all modules of compute-agent share.
  *
  * A module (virtual machines, containers, HA, the node) is one const table. compute_open() opens the shared
- * state, then each module; a module registers its methods with atl_bus_serve() in open(). All functions run
+ * state, then each module; a module registers its methods with ATL_SERVE() in open(). All functions run
  * in the loop's thread. Task workers are separate processes of the same program (common/task/task.h) and have
  * no struct compute_agent.
  */

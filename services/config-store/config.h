@@ -3,6 +3,7 @@
 #define CONFIG_H
 
 #include "atoll/bus/v1/bus.pb-c.h"
+#include "atoll/store/v1/store.atl.h"
 #include "service/service.h"
 #include "tree/authorizer.h"
 #include "tree/drivers/backend_options.h"
@@ -84,10 +85,14 @@ void config_serve_wake(struct atl_bus *bus);
 void config_serve_directory(struct config_service *config);
 
 /* Handlers of the Store service outside tree/rpc_store.c, which has its table. */
-atl_handler_fn config_handle_watch;
-atl_handler_fn config_handle_lock;
-atl_handler_fn config_handle_renew_lock;
-atl_handler_fn config_handle_unlock;
+enum atl_code config_handle_watch(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Store__V1__WatchRequest *watch, struct atl_error *err);
+enum atl_code config_handle_lock(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Store__V1__LockRequest *lock, struct atl_error *err);
+void config_handle_renew_lock(struct config_service *config, struct atl_request *request,
+                              const Atoll__Store__V1__LockRequest *lock);
+void config_handle_unlock(struct config_service *config, struct atl_request *request,
+                          const Atoll__Store__V1__UnlockRequest *lock);
 
 struct config_watchers *config_watchers_new(struct config_service *config);
 void config_watchers_free(struct config_watchers **watchers);

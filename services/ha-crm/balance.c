@@ -89,7 +89,7 @@ static void reply_with_balance(struct atl_request *request, const ProtobufCMessa
     atl_request_reply(request, &reply.base);
 }
 
-void crm_rpc_balance(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_balance(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__BalanceRequest *in)
 {
-    crm_with_load(user, request, input, reply_with_balance);
+    crm_with_load(crm, request, &in->base, reply_with_balance);
 }

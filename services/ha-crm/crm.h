@@ -9,6 +9,8 @@
 #define CRM_H
 
 #include "atoll/cluster/v1/cluster.pb-c.h"
+#include "atoll/ha/v1/ha.atl.h"
+#include "atoll/ha/v1/local.atl.h"
 #include "atoll/ha/v1/state.pb-c.h"
 #include "core/config.h"
 #include "core/disks.h"
@@ -209,14 +211,59 @@ ATL_MUST_CHECK enum atl_code crm_queue_request(struct atl_request *request, stru
                                                Atoll__Ha__V1__Request *ha_request, struct atl_error *err);
 
 /* Handlers of atoll.ha.v1.Ha; user: struct crm. */
-atl_handler_fn crm_rpc_resources, crm_rpc_resource, crm_rpc_resource_add, crm_rpc_resource_set,
-    crm_rpc_resource_remove, crm_rpc_migrate, crm_rpc_relocate, crm_rpc_effects, crm_rpc_stop, crm_rpc_why;
-atl_handler_fn crm_rpc_rules, crm_rpc_rule, crm_rpc_rule_add, crm_rpc_rule_set, crm_rpc_rule_remove;
-atl_handler_fn crm_rpc_groups, crm_rpc_group, crm_rpc_group_add, crm_rpc_group_set, crm_rpc_group_remove;
-atl_handler_fn crm_rpc_fencings, crm_rpc_fencing, crm_rpc_fencing_set, crm_rpc_fencing_remove,
-    crm_rpc_fencing_test;
-atl_handler_fn crm_rpc_current, crm_rpc_manager_status, crm_rpc_arm, crm_rpc_disarm, crm_rpc_maintenance,
-    crm_rpc_simulate, crm_rpc_balance;
+enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
+                                const Atoll__Ha__V1__ListResourcesRequest *params, struct atl_error *err);
+enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
+                               const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err);
+void crm_rpc_resource_add(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__AddResourceRequest *in);
+void crm_rpc_resource_set(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__SetResourceRequest *in);
+void crm_rpc_resource_remove(struct crm *crm, struct atl_request *request,
+                             const Atoll__Ha__V1__RemoveResourceRequest *in);
+void crm_rpc_migrate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in);
+void crm_rpc_relocate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in);
+enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
+                              const Atoll__Ha__V1__EffectsRequest *params, struct atl_error *err);
+void crm_rpc_stop(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__StopRequest *in);
+enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err);
+enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__ListRulesRequest *params, struct atl_error *err);
+enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
+                           const Atoll__Ha__V1__RuleRequest *params, struct atl_error *err);
+void crm_rpc_rule_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddRuleRequest *in);
+void crm_rpc_rule_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetRuleRequest *in);
+void crm_rpc_rule_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__RuleRequest *in);
+enum atl_code crm_rpc_groups(struct crm *crm, struct atl_request *request,
+                             const Atoll__Ha__V1__ListGroupsRequest *in, struct atl_error *err);
+enum atl_code crm_rpc_group(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__GroupRequest *params, struct atl_error *err);
+void crm_rpc_group_add(struct crm *crm, struct atl_request *request,
+                       const Atoll__Ha__V1__AddGroupRequest *in);
+void crm_rpc_group_set(struct crm *crm, struct atl_request *request,
+                       const Atoll__Ha__V1__SetGroupRequest *in);
+void crm_rpc_group_remove(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__GroupRequest *in);
+enum atl_code crm_rpc_fencings(struct crm *crm, struct atl_request *request,
+                               const Atoll__Ha__V1__ListFencingRequest *in, struct atl_error *err);
+enum atl_code crm_rpc_fencing(struct crm *crm, struct atl_request *request,
+                              const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err);
+void crm_rpc_fencing_set(struct crm *crm, struct atl_request *request,
+                         const Atoll__Ha__V1__SetFencingRequest *in);
+void crm_rpc_fencing_remove(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__NodeRequest *in);
+enum atl_code crm_rpc_fencing_test(struct crm *crm, struct atl_request *request,
+                                   const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err);
+void crm_rpc_current(struct crm *crm, struct atl_request *request,
+                     const Atoll__Ha__V1__CurrentRequest *params);
+void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__ManagerStatusRequest *in);
+void crm_rpc_arm(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__ArmRequest *in);
+void crm_rpc_disarm(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__DisarmRequest *in);
+void crm_rpc_maintenance(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__NodeRequest *in);
+void crm_rpc_simulate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SimulateRequest *in);
+void crm_rpc_balance(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__BalanceRequest *in);
 
 /* Called by main.c. agents_folder: the folder of the fence agents. */
 enum atl_code crm_start(struct atl_program *program, const char *agents_folder, void **ret_self,

@@ -6,6 +6,7 @@
 #include "atoll/ha/v1/local.atl.h"
 #include "atoll/ha/v1/state.atl.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "crm.h"
 #include "ha/paths.h"
 #include "io/random.h"
@@ -107,14 +108,13 @@ enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn
     return ATL_OK;
 }
 
-static void index_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void index_all(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__IndexRequest *in)
 {
+    (void)crm, (void)in;
     static const char *const names[] = {"balance",   "fencing", "groups",   "nodes",
                                         "resources", "rules",   "simulate", "status"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Ha__V1__IndexReply reply = pb_ha_index_reply();
-    (void)input;
-    (void)user;
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__IndexEntry *, ATL_COUNT(names));
     for (; reply.n_entry < ATL_COUNT(names); reply.n_entry++) {
         reply.entry[reply.n_entry] = pb_ha_index_entry_new(arena);
@@ -124,13 +124,12 @@ static void index_all(struct atl_request *request, const ProtobufCMessage *input
     atl_request_reply(request, &reply.base);
 }
 
-static void index_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void index_status(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__IndexRequest *in)
 {
+    (void)crm, (void)in;
     static const char *const names[] = {"arm-ha", "current", "disarm-ha", "manager_status"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Ha__V1__StatusIndexReply reply = pb_ha_status_index_reply();
-    (void)input;
-    (void)user;
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__StatusIndexEntry *, ATL_COUNT(names));
     for (; reply.n_entry < ATL_COUNT(names); reply.n_entry++) {
         reply.entry[reply.n_entry] = pb_ha_status_index_entry_new(arena);
@@ -140,45 +139,26 @@ static void index_status(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(ha_v1_Ha, struct crm, .Index = index_all, .StatusIndex = index_status,
+             .ListResources_try = crm_rpc_resources, .AddResource = crm_rpc_resource_add,
+             .GetResource_try = crm_rpc_resource, .SetResource = crm_rpc_resource_set,
+             .RemoveResource = crm_rpc_resource_remove, .Migrate = crm_rpc_migrate,
+             .Relocate = crm_rpc_relocate, .Stop = crm_rpc_stop, .Why_try = crm_rpc_why,
+             .ListRules_try = crm_rpc_rules, .AddRule = crm_rpc_rule_add, .GetRule_try = crm_rpc_rule,
+             .SetRule = crm_rpc_rule_set, .RemoveRule = crm_rpc_rule_remove, .ListGroups_try = crm_rpc_groups,
+             .AddGroup = crm_rpc_group_add, .GetGroup_try = crm_rpc_group, .SetGroup = crm_rpc_group_set,
+             .RemoveGroup = crm_rpc_group_remove, .ListFencing_try = crm_rpc_fencings,
+             .GetFencing_try = crm_rpc_fencing, .SetFencing = crm_rpc_fencing_set,
+             .RemoveFencing = crm_rpc_fencing_remove, .TestFencing_try = crm_rpc_fencing_test,
+             .Current = crm_rpc_current, .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm,
+             .Disarm = crm_rpc_disarm, .EnableMaintenance = crm_rpc_maintenance,
+             .DisableMaintenance = crm_rpc_maintenance, .Balance = crm_rpc_balance,
+             .Simulate = crm_rpc_simulate);
+
+ATL_HANDLERS(ha_v1_Affinity, struct crm, .Effects_try = crm_rpc_effects);
+
 void crm_serve(struct crm *crm)
 {
-    static const struct atl_handler handlers[] = {
-        {"Index", index_all},
-        {"StatusIndex", index_status},
-        {"ListResources", crm_rpc_resources},
-        {"AddResource", crm_rpc_resource_add},
-        {"GetResource", crm_rpc_resource},
-        {"SetResource", crm_rpc_resource_set},
-        {"RemoveResource", crm_rpc_resource_remove},
-        {"Migrate", crm_rpc_migrate},
-        {"Relocate", crm_rpc_relocate},
-        {"Stop", crm_rpc_stop},
-        {"Why", crm_rpc_why},
-        {"ListRules", crm_rpc_rules},
-        {"AddRule", crm_rpc_rule_add},
-        {"GetRule", crm_rpc_rule},
-        {"SetRule", crm_rpc_rule_set},
-        {"RemoveRule", crm_rpc_rule_remove},
-        {"ListGroups", crm_rpc_groups},
-        {"AddGroup", crm_rpc_group_add},
-        {"GetGroup", crm_rpc_group},
-        {"SetGroup", crm_rpc_group_set},
-        {"RemoveGroup", crm_rpc_group_remove},
-        {"ListFencing", crm_rpc_fencings},
-        {"GetFencing", crm_rpc_fencing},
-        {"SetFencing", crm_rpc_fencing_set},
-        {"RemoveFencing", crm_rpc_fencing_remove},
-        {"TestFencing", crm_rpc_fencing_test},
-        {"Current", crm_rpc_current},
-        {"ManagerStatus", crm_rpc_manager_status},
-        {"Arm", crm_rpc_arm},
-        {"Disarm", crm_rpc_disarm},
-        {"EnableMaintenance", crm_rpc_maintenance},
-        {"DisableMaintenance", crm_rpc_maintenance},
-        {"Balance", crm_rpc_balance},
-        {"Simulate", crm_rpc_simulate},
-    };
-    atl_bus_serve(crm->bus, &atl_svc_ha_v1_Ha, handlers, ATL_COUNT(handlers), crm);
-    static const struct atl_handler affinity[] = {{"Effects", crm_rpc_effects}};
-    atl_bus_serve(crm->bus, &atl_svc_ha_v1_Affinity, affinity, ATL_COUNT(affinity), crm);
+    ATL_SERVE(crm->bus, ha_v1_Ha, crm);
+    ATL_SERVE(crm->bus, ha_v1_Affinity, crm);
 }

@@ -7,28 +7,20 @@
 #include "ha/paths.h"
 #include "tree/txn.h"
 
-static void fail_request(struct atl_request *request, const struct atl_error *err)
-{
-    atl_request_fail(request, err, NULL);
-}
-
 /* --- reading --- */
 
-void crm_rpc_fencings(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_fencings(struct crm *crm, struct atl_request *request,
+                               const Atoll__Ha__V1__ListFencingRequest *in, struct atl_error *err)
 {
-    crm_warn(request, user);
+    (void)in;
+    crm_warn(request, crm);
     struct crm_config config;
-    struct atl_error err = {0};
     Atoll__Ha__V1__ListFencingReply reply = pb_ha_list_fencing_reply();
-    (void)input;
-    if (crm_read(user, CRM_FENCE, atl_request_arena(request), &config, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(crm_read(crm, CRM_FENCE, atl_request_arena(request), &config, err));
     reply.entry = crm_fencings(&config, &reply.n_entry);
     for (size_t i = 0; i < reply.n_entry; i++)
         reply.entry[i]->digest = atl_arena_strdup(atl_request_arena(request), config.digest);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* Finds the node's section in ha/fence.cfg. */
@@ -43,19 +35,15 @@ static enum atl_code find_device(const struct crm *crm, const char *node, struct
     return ATL_OK;
 }
 
-void crm_rpc_fencing(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_fencing(struct crm *crm, struct atl_request *request,
+                              const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__NodeRequest *params = (const void *)input;
+    crm_warn(request, crm);
     struct crm_config config;
     Atoll__Ha__V1__Fencing *device = NULL;
-    struct atl_error err = {0};
-    if (find_device(user, params->node, atl_request_arena(request), &config, &device, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(find_device(crm, params->node, atl_request_arena(request), &config, &device, err));
     device->digest = config.digest;
-    atl_request_reply(request, &device->base);
+    return atl_request_reply(request, &device->base);
 }
 
 /* --- changing --- */
@@ -130,9 +118,10 @@ static enum atl_code set_device(struct atl_request *request, const ProtobufCMess
     return ATL_OK;
 }
 
-void crm_rpc_fencing_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_fencing_set(struct crm *crm, struct atl_request *request,
+                         const Atoll__Ha__V1__SetFencingRequest *in)
 {
-    crm_edit(user, request, input, set_device);
+    crm_edit(crm, request, &in->base, set_device);
 }
 
 static enum atl_code remove_device(struct atl_request *request, const ProtobufCMessage *input,
@@ -153,9 +142,10 @@ static enum atl_code remove_device(struct atl_request *request, const ProtobufCM
     return ATL_OK;
 }
 
-void crm_rpc_fencing_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_fencing_remove(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__NodeRequest *in)
 {
-    crm_edit(user, request, input, remove_device);
+    crm_edit(crm, request, &in->base, remove_device);
 }
 
 /* --- testing --- */
@@ -198,10 +188,8 @@ static enum atl_code test_device(struct crm *crm, struct atl_request *request, c
                          &crm->fence_tests[fence_test->slot], err);
 }
 
-void crm_rpc_fencing_test(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_fencing_test(struct crm *crm, struct atl_request *request,
+                                   const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err)
 {
-    const Atoll__Ha__V1__NodeRequest *params = (const void *)input;
-    struct atl_error err = {0};
-    if (test_device(user, request, params->node, &err) != ATL_OK)
-        fail_request(request, &err);
+    return test_device(crm, request, params->node, err);
 }

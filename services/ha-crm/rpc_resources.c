@@ -18,18 +18,13 @@ static void fail_request(struct atl_request *request, const struct atl_error *er
 
 /* --- reading --- */
 
-void crm_rpc_resources(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
+                                const Atoll__Ha__V1__ListResourcesRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__ListResourcesRequest *params = (const void *)input;
-    struct crm *crm = user;
+    crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
-    struct atl_error err = {0};
-    if (crm_read(crm, CRM_RESOURCES, arena, &config, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &config, err));
     size_t count = 0;
     Atoll__Ha__V1__Resource **all = crm_resources(&config, &count);
     Atoll__Ha__V1__ListResourcesReply reply = pb_ha_list_resources_reply();
@@ -59,7 +54,7 @@ void crm_rpc_resources(struct atl_request *request, const ProtobufCMessage *inpu
         };
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* The resource that a request names, and its file. */
@@ -77,17 +72,13 @@ static enum atl_code find_resource(struct crm *crm, struct atl_request *request,
     return ATL_OK;
 }
 
-void crm_rpc_resource(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
+                               const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__ResourceRequest *params = (const void *)input;
+    crm_warn(request, crm);
     struct crm_config config;
     Atoll__Ha__V1__Resource *one = NULL;
-    struct atl_error err = {0};
-    if (find_resource(user, request, params->sid, &config, &one, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     Atoll__Ha__V1__ResourceReply reply = pb_ha_resource_reply();
     reply.sid = one->sid;
     reply.type = one->type;
@@ -103,7 +94,7 @@ void crm_rpc_resource(struct atl_request *request, const ProtobufCMessage *input
     reply.auto_rebalance = one->auto_rebalance;
     reply.comment = one->comment;
     reply.digest = config.digest;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- changing --- */
@@ -181,9 +172,10 @@ static enum atl_code add_resource(struct atl_request *request, const ProtobufCMe
     return ATL_OK;
 }
 
-void crm_rpc_resource_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_resource_add(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__AddResourceRequest *in)
 {
-    crm_edit(user, request, input, add_resource);
+    crm_edit(crm, request, &in->base, add_resource);
 }
 
 /* A user who starts a guest that waits for a retry has probably fixed the cause, so retry at once. */
@@ -217,9 +209,10 @@ static enum atl_code set_resource(struct atl_request *request, const ProtobufCMe
     return start_again(crm, request, one->sid, params->state, txn, err);
 }
 
-void crm_rpc_resource_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_resource_set(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__SetResourceRequest *in)
 {
-    crm_edit(user, request, input, set_resource);
+    crm_edit(crm, request, &in->base, set_resource);
 }
 
 static enum atl_code remove_resource(struct atl_request *request, const ProtobufCMessage *input,
@@ -241,9 +234,10 @@ static enum atl_code remove_resource(struct atl_request *request, const Protobuf
     return ATL_OK;
 }
 
-void crm_rpc_resource_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_resource_remove(struct crm *crm, struct atl_request *request,
+                             const Atoll__Ha__V1__RemoveResourceRequest *in)
 {
-    crm_edit(user, request, input, remove_resource);
+    crm_edit(crm, request, &in->base, remove_resource);
 }
 
 /* --- requests for the manager --- */
@@ -335,17 +329,13 @@ static void handle_move(struct atl_request *request, const ProtobufCMessage *inp
             .request = request, .input = input, .output = &reply->base, .make = request_move, .user = crm});
 }
 
-void crm_rpc_effects(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
+                              const Atoll__Ha__V1__EffectsRequest *params, struct atl_error *err)
 {
-    const Atoll__Ha__V1__EffectsRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config rules;
-    struct atl_error err = {0};
-    if (crm_read(user, CRM_RULES, arena, &rules, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
-    struct crm_locations locations = crm_locations_read(user, arena);
+    ATL_TRY(crm_read(crm, CRM_RULES, arena, &rules, err));
+    struct crm_locations locations = crm_locations_read(crm, arena);
     size_t count = 0;
     Atoll__Ha__V1__Rule **all = crm_rules(&rules, &count);
     Atoll__Ha__V1__EffectsReply reply = pb_ha_effects_reply();
@@ -357,17 +347,17 @@ void crm_rpc_effects(struct atl_request *request, const ProtobufCMessage *input,
         crm_effects(all, count, node_of_resource, &locations, arena, one);
         reply.move[reply.n_move++] = one;
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-void crm_rpc_migrate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_migrate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in)
 {
-    handle_move(request, input, user);
+    handle_move(request, &in->base, crm);
 }
 
-void crm_rpc_relocate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_relocate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in)
 {
-    handle_move(request, input, user);
+    handle_move(request, &in->base, crm);
 }
 
 /* Sets the requested state to stopped. The manager gets the timeout from the separate stop request. */
@@ -405,9 +395,9 @@ static enum atl_code request_stop(struct atl_request *request, const ProtobufCMe
     return crm_queue_request(request, txn, &ha_request, err);
 }
 
-void crm_rpc_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_stop(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__StopRequest *in)
 {
-    crm_edit(user, request, input, request_stop);
+    crm_edit(crm, request, &in->base, request_stop);
 }
 
 /* --- why --- */
@@ -445,19 +435,14 @@ static void add_inputs(struct crm *crm, const Atoll__Ha__V1__Resource *one,
                                                                           : ""));
 }
 
-void crm_rpc_why(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
+                          const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__ResourceRequest *params = (const void *)input;
-    struct crm *crm = user;
+    crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
     Atoll__Ha__V1__Resource *one = NULL;
-    struct atl_error err = {0};
-    if (find_resource(crm, request, params->sid, &config, &one, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     Atoll__Ha__V1__WhyReply reply = pb_ha_why_reply();
     const Atoll__Ha__V1__ResourceRecord *record =
         (const void *)crm_state(crm, &atl_msg_ha_v1_ResourceRecord,
@@ -475,5 +460,5 @@ void crm_rpc_why(struct atl_request *request, const ProtobufCMessage *input, voi
         reply.n_alternative = record->n_alternative;
     }
     add_inputs(crm, one, record, arena, &reply);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }

@@ -6,11 +6,6 @@
 #include "crm.h"
 #include "tree/txn.h"
 
-static void fail_request(struct atl_request *request, const struct atl_error *err)
-{
-    atl_request_fail(request, err, NULL);
-}
-
 /* Returns the rules of a file, each with its validation result in `errors`. */
 static enum atl_code read_checked_rules(const struct crm *crm, const struct crm_config *config,
                                         struct atl_arena *arena, Atoll__Ha__V1__Rule ***ret_rules,
@@ -55,27 +50,19 @@ static Atoll__Ha__V1__Rule *find_rule(Atoll__Ha__V1__Rule **rules, size_t count,
     return NULL;
 }
 
-void crm_rpc_rules(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__ListRulesRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__ListRulesRequest *params = (const void *)input;
+    crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
     Atoll__Ha__V1__Rule **rules = NULL;
     const char *sid = NULL;
     size_t count = 0;
-    struct atl_error err = {0};
-    enum atl_code code = ATL_OK;
     if (params->resource != NULL)
-        code = crm_sid(user, params->resource, arena, &sid, &err);
-    if (code == ATL_OK)
-        code = crm_read(user, CRM_RULES, arena, &config, &err);
-    if (code == ATL_OK)
-        code = read_checked_rules(user, &config, arena, &rules, &count, &err);
-    if (code != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+        ATL_TRY(crm_sid(crm, params->resource, arena, &sid, err));
+    ATL_TRY(crm_read(crm, CRM_RULES, arena, &config, err));
+    ATL_TRY(read_checked_rules(crm, &config, arena, &rules, &count, err));
     number_rules(rules, count);
     Atoll__Ha__V1__ListRulesReply reply = pb_ha_list_rules_reply();
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__Rule *, count + 1);
@@ -83,29 +70,27 @@ void crm_rpc_rules(struct atl_request *request, const ProtobufCMessage *input, v
         if ((params->type == NULL || strcmp(params->type, rules[i]->type) == 0) &&
             (sid == NULL || crm_list_has(rules[i]->resources, sid)))
             reply.entry[reply.n_entry++] = rules[i];
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-void crm_rpc_rule(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
+                           const Atoll__Ha__V1__RuleRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__RuleRequest *params = (const void *)input;
+    crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
     Atoll__Ha__V1__Rule **rules = NULL;
     size_t count = 0;
-    struct atl_error err = {0};
-    enum atl_code code = crm_read(user, CRM_RULES, arena, &config, &err);
+    enum atl_code code = crm_read(crm, CRM_RULES, arena, &config, err);
     if (code == ATL_OK)
-        code = read_checked_rules(user, &config, arena, &rules, &count, &err);
+        code = read_checked_rules(crm, &config, arena, &rules, &count, err);
     number_rules(rules, count);
     Atoll__Ha__V1__Rule *rule = code == ATL_OK ? find_rule(rules, count, params->rule) : NULL;
     if (code == ATL_OK && rule == NULL)
-        code = atl_fail(&err, ATL_E_ABSENT, "rule", "no such ha rule '%s'", params->rule);
+        code = atl_fail(err, ATL_E_ABSENT, "rule", "no such ha rule '%s'", params->rule);
     if (code != ATL_OK)
-        fail_request(request, &err);
-    else
-        atl_request_reply(request, &rule->base);
+        return code;
+    return atl_request_reply(request, &rule->base);
 }
 
 /* Writes the file if the new or changed rule is complete and compatible with the other rules. */
@@ -167,9 +152,9 @@ static enum atl_code add_rule(struct atl_request *request, const ProtobufCMessag
     return write_rule(user, arena, &config, params.rule, txn, errors, err);
 }
 
-void crm_rpc_rule_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_rule_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddRuleRequest *in)
 {
-    crm_edit(user, request, input, add_rule);
+    crm_edit(crm, request, &in->base, add_rule);
 }
 
 static enum atl_code set_rule(struct atl_request *request, const ProtobufCMessage *input, struct atl_txn *txn,
@@ -188,9 +173,9 @@ static enum atl_code set_rule(struct atl_request *request, const ProtobufCMessag
     return write_rule(user, arena, &config, params.rule, txn, errors, err);
 }
 
-void crm_rpc_rule_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_rule_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetRuleRequest *in)
 {
-    crm_edit(user, request, input, set_rule);
+    crm_edit(crm, request, &in->base, set_rule);
 }
 
 static enum atl_code remove_rule(struct atl_request *request, const ProtobufCMessage *input,
@@ -206,47 +191,41 @@ static enum atl_code remove_rule(struct atl_request *request, const ProtobufCMes
     return ATL_OK;
 }
 
-void crm_rpc_rule_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_rule_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__RuleRequest *in)
 {
-    crm_edit(user, request, input, remove_rule);
+    crm_edit(crm, request, &in->base, remove_rule);
 }
 
 /* --- groups --- */
 
-void crm_rpc_groups(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_groups(struct crm *crm, struct atl_request *request,
+                             const Atoll__Ha__V1__ListGroupsRequest *in, struct atl_error *err)
 {
-    crm_warn(request, user);
+    (void)in;
+    crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
     struct crm_config config;
-    struct atl_error err = {0};
-    (void)input;
-    if (crm_read(user, CRM_GROUPS, arena, &config, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(crm_read(crm, CRM_GROUPS, arena, &config, err));
     Atoll__Ha__V1__ListGroupsReply reply = pb_ha_list_groups_reply();
     reply.entry = crm_groups(&config, &reply.n_entry);
     for (size_t i = 0; i < reply.n_entry; i++)
         reply.entry[i]->digest = config.digest;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-void crm_rpc_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code crm_rpc_group(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__GroupRequest *params, struct atl_error *err)
 {
-    crm_warn(request, user);
-    const Atoll__Ha__V1__GroupRequest *params = (const void *)input;
+    crm_warn(request, crm);
     struct crm_config config;
-    struct atl_error err = {0};
-    enum atl_code code = crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, &err);
+    enum atl_code code = crm_read(crm, CRM_GROUPS, atl_request_arena(request), &config, err);
     Atoll__Ha__V1__Group *group = code == ATL_OK ? (void *)crm_config_find(&config, params->group) : NULL;
     if (code == ATL_OK && group == NULL)
-        (void)atl_fail(&err, ATL_E_ABSENT, "group", "no such group '%s'", params->group);
-    if (group == NULL) {
-        fail_request(request, &err);
-        return;
-    }
+        (void)atl_fail(err, ATL_E_ABSENT, "group", "no such group '%s'", params->group);
+    if (group == NULL)
+        return err->code;
     group->digest = config.digest;
-    atl_request_reply(request, &group->base);
+    return atl_request_reply(request, &group->base);
 }
 
 static enum atl_code add_group(struct atl_request *request, const ProtobufCMessage *input,
@@ -262,9 +241,9 @@ static enum atl_code add_group(struct atl_request *request, const ProtobufCMessa
     return ATL_OK;
 }
 
-void crm_rpc_group_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_group_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddGroupRequest *in)
 {
-    crm_edit(user, request, input, add_group);
+    crm_edit(crm, request, &in->base, add_group);
 }
 
 static enum atl_code set_group(struct atl_request *request, const ProtobufCMessage *input,
@@ -279,9 +258,9 @@ static enum atl_code set_group(struct atl_request *request, const ProtobufCMessa
     return ATL_OK;
 }
 
-void crm_rpc_group_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_group_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetGroupRequest *in)
 {
-    crm_edit(user, request, input, set_group);
+    crm_edit(crm, request, &in->base, set_group);
 }
 
 static enum atl_code remove_group(struct atl_request *request, const ProtobufCMessage *input,
@@ -306,7 +285,7 @@ static enum atl_code remove_group(struct atl_request *request, const ProtobufCMe
     return ATL_OK;
 }
 
-void crm_rpc_group_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_group_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__GroupRequest *in)
 {
-    crm_edit(user, request, input, remove_group);
+    crm_edit(crm, request, &in->base, remove_group);
 }

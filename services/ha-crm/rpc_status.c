@@ -246,12 +246,12 @@ static void add_fencing(struct show_op *show_op)
     row->status = row->armed_state;
 }
 
-void crm_rpc_current(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_current(struct crm *crm, struct atl_request *request,
+                     const Atoll__Ha__V1__CurrentRequest *params)
 {
-    crm_warn(request, user);
+    crm_warn(request, crm);
     Atoll__Ha__V1__CurrentReply reply = pb_ha_current_reply();
-    const Atoll__Ha__V1__CurrentRequest *params = (const Atoll__Ha__V1__CurrentRequest *)input;
-    struct show_op show_op = {.crm = user,
+    struct show_op show_op = {.crm = crm,
                               .arena = atl_request_arena(request),
                               .reply = &reply,
                               .verbose = params->has_verbose && params->verbose};
@@ -321,16 +321,17 @@ static char *finish_json(struct show_op *show_op)
     return text;
 }
 
-void crm_rpc_manager_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
+                            const Atoll__Ha__V1__ManagerStatusRequest *in)
 {
-    struct show_op show_op = {.crm = user, .arena = atl_request_arena(request)};
+    (void)in;
+    struct show_op show_op = {.crm = crm, .arena = atl_request_arena(request)};
     Atoll__Ha__V1__ManagerStatusReply reply = pb_ha_manager_status_reply();
     const Atoll__Ha__V1__Manager *manager =
         (const void *)read_state(&show_op, &atl_msg_ha_v1_Manager, ATL_HA_MANAGER);
     const Atoll__Ha__V1__Heartbeat *heartbeat =
         (const void *)read_state(&show_op, &atl_msg_ha_v1_Heartbeat, ATL_HA_MANAGER_HEARTBEAT);
     const char *node = manager != NULL ? manager->node : "";
-    (void)input;
     dump_folder(&show_op, ATL_HA_NODE, &atl_msg_ha_v1_NodeRecord);
     reply.node_status = finish_json(&show_op);
     dump_folder(&show_op, ATL_HA_RESOURCE_RECORD, &atl_msg_ha_v1_ResourceRecord);
@@ -364,9 +365,9 @@ static enum atl_code request_arm(struct atl_request *request, const ProtobufCMes
     return crm_queue_request(request, txn, &ha_request, err);
 }
 
-void crm_rpc_arm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_arm(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__ArmRequest *in)
 {
-    crm_edit(user, request, input, request_arm);
+    crm_edit(crm, request, &in->base, request_arm);
 }
 
 static enum atl_code request_disarm(struct atl_request *request, const ProtobufCMessage *input,
@@ -382,9 +383,9 @@ static enum atl_code request_disarm(struct atl_request *request, const ProtobufC
     return crm_queue_request(request, txn, &ha_request, err);
 }
 
-void crm_rpc_disarm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_disarm(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__DisarmRequest *in)
 {
-    crm_edit(user, request, input, request_disarm);
+    crm_edit(crm, request, &in->base, request_disarm);
 }
 
 static enum atl_code request_maintenance(struct atl_request *request, const ProtobufCMessage *input,
@@ -402,9 +403,9 @@ static enum atl_code request_maintenance(struct atl_request *request, const Prot
     return code == ATL_OK ? crm_queue_request(request, txn, &ha_request, err) : code;
 }
 
-void crm_rpc_maintenance(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_maintenance(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__NodeRequest *in)
 {
-    crm_edit(user, request, input, request_maintenance);
+    crm_edit(crm, request, &in->base, request_maintenance);
 }
 
 /* --- simulated failures --- */
@@ -514,8 +515,8 @@ static void simulate_failure(struct atl_request *request, const ProtobufCMessage
     atl_request_reply(request, &reply.base);
 }
 
-void crm_rpc_simulate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void crm_rpc_simulate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SimulateRequest *in)
 {
-    crm_warn(request, user);
-    crm_with_load(user, request, input, simulate_failure);
+    crm_warn(request, crm);
+    crm_with_load(crm, request, &in->base, simulate_failure);
 }

@@ -10,6 +10,7 @@
 
 #include "atoll/ha/v1/local.msg.h"
 #include "atoll/store/v1/store.atl.h"
+#include "bus/handlers.h"
 #include "ha/paths.h"
 #include "ha/times.h"
 #include "io/fs.h"
@@ -189,10 +190,9 @@ static void watchdog_changed(void *user)
     lrm_wake(user);
 }
 
-static void handle_order(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_order(struct lrm *lrm, struct atl_request *request,
+                         const Atoll__Ha__V1__OrderRequest *order)
 {
-    struct lrm *lrm = user;
-    const Atoll__Ha__V1__OrderRequest *order = (const void *)input;
     Atoll__Ha__V1__OrderReply reply = pb_ha_order_reply();
     if (strcmp(lrm->order, order->order) != 0) {
         (void)atl_copy(lrm->order, sizeof lrm->order, order->order);
@@ -224,9 +224,10 @@ static enum atl_code read_boot(struct lrm *lrm, struct atl_error *err)
     return ATL_OK;
 }
 
+ATL_HANDLERS(ha_v1_Agent, struct lrm, .Order = handle_order);
+
 static void register_callbacks(struct lrm *lrm)
 {
-    static const struct atl_handler handlers[] = {{"Order", handle_order}};
     static const char *const watched[] = {ATL_HA_LOCK, ATL_HA_RESOURCE_RECORD, ATL_HA_NODE, ATL_HA_ARM};
     ATL_FREE_AT_EXIT char *own = atl_format("nodes/%s/", lrm->node);
     ATL_FREE_AT_EXIT char *report = atl_format(ATL_HA_LRM "%s", lrm->node);
@@ -235,7 +236,7 @@ static void register_callbacks(struct lrm *lrm)
     atl_tree_cache_on_change(lrm->tree_cache, own, tree_changed, lrm);
     atl_tree_cache_on_change(lrm->tree_cache, report, report_changed, lrm);
     atl_bus_subscribe(lrm->bus, "compute-agent", "guest/", guest_changed, lrm);
-    atl_bus_serve(lrm->bus, &atl_svc_ha_v1_Agent, handlers, ATL_COUNT(handlers), lrm);
+    ATL_SERVE(lrm->bus, ha_v1_Agent, lrm);
 }
 
 /* High load must not cost the node its lock. */

@@ -4,12 +4,8 @@
 
 #include "atoll/network/v1/lease.msg.h"
 #include "atoll/network/v1/network.msg.h"
+#include "bus/handlers.h"
 #include "sdn.h"
-
-static void fail_request(struct atl_request *request, const struct atl_error *err)
-{
-    atl_request_fail(request, err, NULL);
-}
 
 /* Warnings and staged changes quote host files, so they require Sys.Audit on the node. */
 static bool may_see_files(const struct sdn *sdn, struct atl_request *request)
@@ -55,50 +51,39 @@ static enum atl_code collect_interfaces(struct sdn *sdn, struct atl_request *req
     return code;
 }
 
-static void rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_list(struct sdn *sdn, struct atl_request *request,
+                              const Atoll__Network__V1__ListRequest *params, struct atl_error *err)
 {
-    const Atoll__Network__V1__ListRequest *params = (const void *)input;
     Atoll__Network__V1__Interface **all = NULL;
     size_t count = 0;
-    struct atl_error err = {0};
-    if (collect_interfaces(user, request, params->node, &all, &count, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(collect_interfaces(sdn, request, params->node, &all, &count, err));
     Atoll__Network__V1__ListReply reply = pb_network_list_reply();
     size_t capacity = 0;
-    const bool sees_all = may_see_files(user, request);
+    const bool sees_all = may_see_files(sdn, request);
     for (size_t i = 0; i < count; i++) {
         const bool is_hidden = !sees_all && sdn_show_passes(all[i], "any_bridge") &&
-                               !sdn_host_may_see_bridge(user, request, all[i]->iface);
+                               !sdn_host_may_see_bridge(sdn, request, all[i]->iface);
         if (!is_hidden && sdn_show_passes(all[i], params->type))
             pb_network_list_reply_add_entry(&reply, atl_request_arena(request), &capacity, all[i]);
     }
     if (sdn_show_wants_vnets(params->type))
-        sdn_host_list_vnets(user, request, &reply, &capacity);
+        sdn_host_list_vnets(sdn, request, &reply, &capacity);
     if (sees_all)
-        reply.changes = sdn_host_show_changes(user, atl_request_arena(request));
-    atl_request_reply(request, &reply.base);
+        reply.changes = sdn_host_show_changes(sdn, atl_request_arena(request));
+    return atl_request_reply(request, &reply.base);
 }
 
-static void rpc_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_get(struct sdn *sdn, struct atl_request *request,
+                             const Atoll__Network__V1__GetRequest *params, struct atl_error *err)
 {
-    const Atoll__Network__V1__GetRequest *params = (const void *)input;
     Atoll__Network__V1__Interface **all = NULL;
     size_t count = 0;
-    struct atl_error err = {0};
-    if (collect_interfaces(user, request, params->node, &all, &count, &err) != ATL_OK) {
-        fail_request(request, &err);
-        return;
-    }
+    ATL_TRY(collect_interfaces(sdn, request, params->node, &all, &count, err));
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(all[i]->iface, params->iface) == 0) {
-            atl_request_reply(request, &all[i]->base);
-            return;
-        }
+        if (strcmp(all[i]->iface, params->iface) == 0)
+            return atl_request_reply(request, &all[i]->base);
     }
-    (void)atl_fail(&err, ATL_E_ABSENT, "iface", "interface '%s' does not exist", params->iface);
-    fail_request(request, &err);
+    return atl_fail(err, ATL_E_ABSENT, "iface", "interface '%s' does not exist", params->iface);
 }
 
 /* --- leases --- */
@@ -128,10 +113,9 @@ static void add_leases(struct sdn *sdn, const char *bridge, const char *mac, str
     }
 }
 
-static void rpc_list_leases(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_leases(struct sdn *sdn, struct atl_request *request,
+                            const Atoll__Network__V1__LeasesRequest *params)
 {
-    struct sdn *sdn = user;
-    const Atoll__Network__V1__LeasesRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Network__V1__LeasesReply reply = pb_network_leases_reply();
     size_t capacity = 0;
@@ -144,24 +128,17 @@ static void rpc_list_leases(struct atl_request *request, const ProtobufCMessage 
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(network_v1_Network, struct sdn, .List_try = rpc_list, .Get_try = rpc_get,
+             .Add = sdn_host_rpc_add, .Set = sdn_host_rpc_set, .Remove = sdn_host_rpc_remove,
+             .Apply = sdn_host_rpc_apply, .Revert = sdn_host_rpc_revert, .Status = sdn_host_rpc_status,
+             .Confirm = sdn_host_rpc_confirm, .Rollback = sdn_host_rpc_rollback,
+             .Uplink = sdn_host_rpc_uplink, .BridgeUplink = sdn_host_rpc_bridge_uplink,
+             .Connected = sdn_host_rpc_connected);
+
+ATL_HANDLERS(network_v1_Leases, struct sdn, .List = rpc_list_leases);
+
 void sdn_serve(struct sdn *sdn)
 {
-    static const struct atl_handler network[] = {
-        {"List", rpc_list},
-        {"Get", rpc_get},
-        {"Add", sdn_host_rpc_add},
-        {"Set", sdn_host_rpc_set},
-        {"Remove", sdn_host_rpc_remove},
-        {"Apply", sdn_host_rpc_apply},
-        {"Revert", sdn_host_rpc_revert},
-        {"Status", sdn_host_rpc_status},
-        {"Confirm", sdn_host_rpc_confirm},
-        {"Rollback", sdn_host_rpc_rollback},
-        {"Uplink", sdn_host_rpc_uplink},
-        {"BridgeUplink", sdn_host_rpc_bridge_uplink},
-        {"Connected", sdn_host_rpc_connected},
-    };
-    static const struct atl_handler dhcp[] = {{"List", rpc_list_leases}};
-    atl_bus_serve(sdn->bus, &atl_svc_network_v1_Network, network, ATL_COUNT(network), sdn);
-    atl_bus_serve(sdn->bus, &atl_svc_network_v1_Leases, dhcp, ATL_COUNT(dhcp), sdn);
+    ATL_SERVE(sdn->bus, network_v1_Network, sdn);
+    ATL_SERVE(sdn->bus, network_v1_Leases, sdn);
 }

@@ -275,12 +275,12 @@ static void give_credential(struct storage_job *job, struct storage_definition *
         storage_credential_read(storage->type_name, text, strlen(text), &job->arena);
 }
 
-void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_create(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__CreateRequest *create)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &create->base, NULL);
     if (job == NULL)
         return;
-    const Atoll__Storage__V1__CreateRequest *create = (const void *)input;
     struct atl_buf text = {0};
     struct storage_change change = {.ret_text = &text, .errors = &job->errors, .err = &job->err};
     job->code = check_folders(job, create->type, NULL, create->config, NULL);
@@ -356,12 +356,12 @@ static bool hides_volumes(const Atoll__Storage__V1__Config *old, const Atoll__St
                            changes_text(old->namespace_, new->namespace_));
 }
 
-void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_update(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__UpdateRequest *update)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &update->base, NULL);
     if (job == NULL)
         return;
-    const Atoll__Storage__V1__UpdateRequest *update = (const void *)input;
     const struct storage_definition *storage = storage_config_find(&job->config, update->storage);
     Atoll__Storage__V1__UpdateReply *reply = pb_storage_update_reply_new(&job->arena);
     reply->storage = update->storage;
@@ -403,15 +403,15 @@ static enum atl_code remove_storage(struct storage_job *job, const struct storag
     return storage_config_remove(&job->config, request->storage, change);
 }
 
-void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__DeleteRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     Atoll__Task__V1__Nothing *nothing = pb_task_nothing_new(&job->arena);
     job->output = &nothing->base;
-    const struct storage_definition *storage =
-        storage_config_find(&job->config, ((const Atoll__Storage__V1__DeleteRequest *)input)->storage);
+    const struct storage_definition *storage = storage_config_find(&job->config, in->storage);
     if (storage != NULL && is_server(storage->type_name)) {
         struct storage_server_change *change = storage_server_prepare(job, storage->id, NULL);
         change->removes_storage = true;
@@ -426,12 +426,12 @@ void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *inp
 
 /* --- get and list --- */
 
-void storage_rpc_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_get(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Storage__V1__GetRequest *get)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &get->base, NULL);
     if (job == NULL)
         return;
-    const Atoll__Storage__V1__GetRequest *get = (const void *)input;
     storage_job_warn(job);
     job->code = storage_config_require(&job->config, get->storage, &job->storage, &job->err);
     if (job->code == ATL_OK)
@@ -439,14 +439,14 @@ void storage_rpc_get(struct atl_request *request, const ProtobufCMessage *input,
     storage_job_end(job);
 }
 
-void storage_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_list(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__ListRequest *list)
 {
     static const char *const any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &list->base, NULL);
     if (job == NULL)
         return;
     storage_job_warn(job);
-    const Atoll__Storage__V1__ListRequest *list = (const void *)input;
     Atoll__Storage__V1__ListReply *reply = pb_storage_list_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__Entry *, job->config.count + 1);
     for (size_t i = 0; i < job->config.count; i++) {

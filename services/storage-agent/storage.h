@@ -7,6 +7,9 @@
 #ifndef STORAGE_H
 #define STORAGE_H
 
+#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/storage/v1/upload.atl.h"
+#include "atoll/storage/v1/volume.atl.h"
 #include "core/uses.h"
 #include "drivers/driver.h"
 #include "io/pool.h"
@@ -163,24 +166,52 @@ void storage_serve_conversions(struct storage_agent *agent); /* transfer/rpc_con
 void storage_serve_backups(struct storage_agent *agent);     /* backup/rpc_places.c */
 void storage_serve_check(struct storage_agent *agent);       /* rpc_check.c */
 
-void storage_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_get(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_update(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_delete(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_upload(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_upload_open(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_upload_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_import_wait(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *input, void *user);
+void storage_rpc_list(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__ListRequest *list);
+void storage_rpc_create(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__CreateRequest *create);
+void storage_rpc_get(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Storage__V1__GetRequest *get);
+void storage_rpc_update(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__UpdateRequest *update);
+void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__DeleteRequest *in);
+void storage_rpc_upload(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__UploadRequest *upload);
+void storage_rpc_upload_open(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__UploadOpenRequest *params);
+void storage_rpc_upload_cancel(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__UploadCancelRequest *params);
+void storage_rpc_import(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__ImportRequest *params);
+enum atl_code storage_rpc_import_wait(struct storage_agent *agent, struct atl_request *request,
+                                      const Atoll__Storage__V1__ImportWaitRequest *wait,
+                                      struct atl_error *err);
+void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__AllocRequest *params);
+void storage_rpc_receive(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__ReceiveRequest *params);
 void storage_rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_import_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void storage_rpc_stop_imports(struct atl_request *request, const ProtobufCMessage *input, void *user);
-atl_handler_fn storage_rpc_snapshot, storage_rpc_find_snapshot, storage_rpc_rollback,
-    storage_rpc_delete_snapshot;
-atl_handler_fn storage_rpc_copy, storage_rpc_template, storage_rpc_link, storage_rpc_rename;
+void storage_rpc_import_cancel(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__ImportCancelRequest *cancel);
+void storage_rpc_stop_imports(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__StopImportsRequest *stop);
+void storage_rpc_snapshot(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__SnapshotRequest *in);
+void storage_rpc_find_snapshot(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__SnapshotRequest *in);
+void storage_rpc_rollback(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__SnapshotRequest *in);
+void storage_rpc_delete_snapshot(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Storage__V1__SnapshotRequest *in);
+void storage_rpc_copy(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__CopyVolumeRequest *params);
+void storage_rpc_template(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__PathRequest *params);
+void storage_rpc_link(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__LinkRequest *params);
+void storage_rpc_rename(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__RenameRequest *params);
 
 /* Start and stop of the service (storage.c). */
 enum atl_code storage_start(struct atl_program *program, void **ret_self, struct atl_error *err);

@@ -14,6 +14,7 @@
 #ifndef BACKUP_JOBS_JOBS_H
 #define BACKUP_JOBS_JOBS_H
 
+#include "atoll/backup/v1/jobs.atl.h"
 #include "backup.h"
 #include "core/jobs/file.h"
 #include "core/jobs/schedule.h"
@@ -61,8 +62,21 @@ void backup_jobs_stop_running(const struct backup_jobs *jobs);
 
 void backup_vzdump_serve(struct backup_jobs *jobs);
 void backup_jobs_serve(struct backup_jobs *jobs);
-atl_handler_fn backup_rpc_list_jobs, backup_rpc_get_job, backup_rpc_included_volumes, backup_rpc_list_paths,
-    backup_rpc_list_uncovered, backup_rpc_list_runs, backup_rpc_analyze_schedule;
+void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
+                          const Atoll__Backup__V1__JobsRequest *in);
+void backup_rpc_get_job(struct backup_jobs *jobs, struct atl_request *request,
+                        const Atoll__Backup__V1__JobRequest *in);
+void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *request,
+                                 const Atoll__Backup__V1__JobRequest *in);
+void backup_rpc_list_paths(struct backup_jobs *jobs, struct atl_request *request,
+                           const Atoll__Backup__V1__JobsRequest *in);
+void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *request,
+                               const Atoll__Backup__V1__JobsRequest *in);
+void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
+                          const Atoll__Backup__V1__JobsRequest *in);
+enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *jobs, struct atl_request *request,
+                                          const Atoll__Backup__V1__ScheduleRequest *in,
+                                          struct atl_error *err);
 
 struct backup_scheduler *backup_scheduler_new(struct backup_jobs *jobs);
 void backup_scheduler_free(struct backup_scheduler *scheduler);

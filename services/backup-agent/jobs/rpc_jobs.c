@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/backup/v1/purge.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
 #include "pure/job_state.h"
@@ -150,14 +151,14 @@ static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMe
     return code;
 }
 
-static void handle_forget_guest(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_forget_guest(struct backup_jobs *jobs, struct atl_request *request,
+                                const Atoll__Backup__V1__ForgetGuestRequest *in)
 {
-    const struct backup_jobs *jobs = user;
     const struct atl_edit edit = {.request = request,
-                                  .input = input,
+                                  .input = &in->base,
                                   .output = &pb_task_nothing_new(atl_request_arena(request))->base,
                                   .make = forget_guest,
-                                  .user = user};
+                                  .user = jobs};
     atl_edit_begin(jobs->agent->edits, &edit);
 }
 
@@ -205,29 +206,21 @@ static void handle_change(struct atl_request *request, const ProtobufCMessage *i
     atl_edit_begin(jobs->agent->edits, &edit);
 }
 
+ATL_HANDLERS(backup_v1_BackupJobs, struct backup_jobs, .ListBackupJobs = backup_rpc_list_jobs,
+             .GetBackupJob = backup_rpc_get_job, .CreateBackupJob_any = handle_change,
+             .UpdateBackupJob_any = handle_change, .DeleteBackupJob_any = handle_change,
+             .RunBackupJob_any = handle_change, .ListRestoreTests = backup_rpc_list_jobs,
+             .GetRestoreTest = backup_rpc_get_job, .CreateRestoreTest_any = handle_change,
+             .UpdateRestoreTest_any = handle_change, .DeleteRestoreTest_any = handle_change,
+             .RunRestoreTest_any = handle_change, .GetIncludedVolumes = backup_rpc_included_volumes,
+             .ListInfo = backup_rpc_list_paths, .ListJobKinds = backup_rpc_list_paths,
+             .ListUncovered = backup_rpc_list_uncovered, .ListRuns = backup_rpc_list_runs,
+             .AnalyzeSchedule_try = backup_rpc_analyze_schedule);
+
+ATL_HANDLERS(backup_v1_JobPurge, struct backup_jobs, .ForgetGuest = handle_forget_guest);
+
 void backup_jobs_serve(struct backup_jobs *jobs)
 {
-    static const struct atl_handler purge[] = {{"ForgetGuest", handle_forget_guest}};
-    static const struct atl_handler handlers[] = {
-        {"ListBackupJobs", backup_rpc_list_jobs},
-        {"GetBackupJob", backup_rpc_get_job},
-        {"CreateBackupJob", handle_change},
-        {"UpdateBackupJob", handle_change},
-        {"DeleteBackupJob", handle_change},
-        {"RunBackupJob", handle_change},
-        {"ListRestoreTests", backup_rpc_list_jobs},
-        {"GetRestoreTest", backup_rpc_get_job},
-        {"CreateRestoreTest", handle_change},
-        {"UpdateRestoreTest", handle_change},
-        {"DeleteRestoreTest", handle_change},
-        {"RunRestoreTest", handle_change},
-        {"GetIncludedVolumes", backup_rpc_included_volumes},
-        {"ListInfo", backup_rpc_list_paths},
-        {"ListJobKinds", backup_rpc_list_paths},
-        {"ListUncovered", backup_rpc_list_uncovered},
-        {"ListRuns", backup_rpc_list_runs},
-        {"AnalyzeSchedule", backup_rpc_analyze_schedule},
-    };
-    atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_BackupJobs, handlers, ATL_COUNT(handlers), jobs);
-    atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_JobPurge, purge, ATL_COUNT(purge), jobs);
+    ATL_SERVE(jobs->agent->bus, backup_v1_BackupJobs, jobs);
+    ATL_SERVE(jobs->agent->bus, backup_v1_JobPurge, jobs);
 }

@@ -77,9 +77,10 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
     return row;
 }
 
-void backup_rpc_list_jobs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
+                          const Atoll__Backup__V1__JobsRequest *in)
 {
-    (void)input;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const char *type = backup_jobs_type(request);
     bool lists_tests = strcmp(type, BACKUP_JOB_TEST) == 0;
@@ -87,7 +88,7 @@ void backup_rpc_list_jobs(struct atl_request *request, const ProtobufCMessage *i
     Atoll__Backup__V1__RestoreTestList tests = pb_backup_restore_test_list();
     struct backup_jobs_file file = {0};
     size_t capacity = 0;
-    if (!read_jobs(user, request, &file))
+    if (!read_jobs(jobs, request, &file))
         return;
     for (size_t i = 0; i < file.count; i++) {
         if (strcmp(((const Atoll__Backup__V1__JobEntry *)file.sections[i].message)->type, type) != 0)
@@ -101,9 +102,10 @@ void backup_rpc_list_jobs(struct atl_request *request, const ProtobufCMessage *i
     atl_request_reply(request, lists_tests ? &tests.base : &backups.base);
 }
 
-void backup_rpc_get_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_get_job(struct backup_jobs *jobs, struct atl_request *request,
+                        const Atoll__Backup__V1__JobRequest *in)
 {
-    const struct atl_section *section = read_job(user, request, input);
+    const struct atl_section *section = read_job(jobs, request, &in->base);
     if (section != NULL)
         atl_request_reply(request, describe_job(request, section));
 }
@@ -120,10 +122,10 @@ static bool may_see(const struct backup_jobs *jobs, struct atl_request *request,
     return backup_jobs_permit(jobs->agent, request, "/vms/", id, "VM.Audit", NULL) == ATL_OK;
 }
 
-void backup_rpc_included_volumes(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *request,
+                                 const Atoll__Backup__V1__JobRequest *in)
 {
-    const struct backup_jobs *jobs = user;
-    const struct atl_section *section = read_job(jobs, request, input);
+    const struct atl_section *section = read_job(jobs, request, &in->base);
     if (section == NULL)
         return;
     struct atl_arena *arena = atl_request_arena(request);
@@ -138,10 +140,10 @@ void backup_rpc_included_volumes(struct atl_request *request, const ProtobufCMes
     atl_request_reply(request, &reply.base);
 }
 
-void backup_rpc_list_paths(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_list_paths(struct backup_jobs *jobs, struct atl_request *request,
+                           const Atoll__Backup__V1__JobsRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)jobs, (void)in;
     static const char *const names[2][2] = {{"not-backed-up", "runs"}, {"restore-test", "schedule-analyze"}};
     bool is_jobs = atl_request_rpc(request) == &atl_rpc_backup_v1_BackupJobs_ListJobKinds;
     struct atl_arena *arena = atl_request_arena(request);
@@ -169,10 +171,10 @@ static void mark_covered(const struct backup_jobs *jobs, const Atoll__Backup__V1
     }
 }
 
-void backup_rpc_list_uncovered(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *request,
+                               const Atoll__Backup__V1__JobsRequest *in)
 {
-    (void)input;
-    const struct backup_jobs *jobs = user;
+    (void)in;
     struct backup_jobs_file file = {0};
     if (!read_jobs(jobs, request, &file))
         return;
@@ -218,10 +220,10 @@ static Atoll__Backup__V1__JobRun *describe_run(const Atoll__Backup__V1__JobEntry
     return row;
 }
 
-void backup_rpc_list_runs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
+                          const Atoll__Backup__V1__JobsRequest *in)
 {
-    (void)input;
-    const struct backup_jobs *jobs = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct backup_jobs_file file = {0};
     Atoll__Backup__V1__JobRunList reply = pb_backup_job_run_list();
@@ -238,17 +240,13 @@ void backup_rpc_list_runs(struct atl_request *request, const ProtobufCMessage *i
     atl_request_reply(request, &reply.base);
 }
 
-void backup_rpc_analyze_schedule(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *jobs, struct atl_request *request,
+                                          const Atoll__Backup__V1__ScheduleRequest *in, struct atl_error *err)
 {
-    (void)user;
-    const Atoll__Backup__V1__ScheduleRequest *in = (const void *)input;
+    (void)jobs;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_calendar calendar;
-    struct atl_error error = {0};
-    if (atl_calendar_parse(in->schedule, &calendar, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(atl_calendar_parse(in->schedule, &calendar, err));
     Atoll__Backup__V1__ScheduleEvents reply = pb_backup_schedule_events();
     int64_t at = in->has_starttime ? in->starttime : atl_clock_wall_seconds();
     size_t count = in->has_iterations ? in->iterations : 10;
@@ -264,5 +262,5 @@ void backup_rpc_analyze_schedule(struct atl_request *request, const ProtobufCMes
         row->utc = atl_arena_strdup(arena, text);
         pb_backup_schedule_events_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }

@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/storage/v1/storage.atl.h"
+#include "bus/handlers.h"
 #include "core/jobs/settings.h"
 #include "core/jobs/turns.h"
 #include "jobs/jobs.h"
@@ -156,26 +157,23 @@ static enum atl_code prepare(const struct vzdump_op *op, struct atl_error *err)
     return check_stdout(op, err);
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_create(struct backup_jobs *jobs, struct atl_request *request,
+                                   const Atoll__Backup__V1__VzdumpRequest *in, struct atl_error *err)
 {
-    const struct backup_jobs *jobs = user;
-    struct atl_error error = {0};
     struct vzdump_op op = {.reader = jobs->reader,
                            .agent = jobs->agent,
                            .request = request,
                            .arena = atl_request_arena(request),
-                           .input = (const void *)input};
+                           .input = in};
     op.given = backup_settings_copy(op.input->settings, op.arena);
     op.spec = backup_jobs_spec(op.agent, op.given, op.input->job_id, op.arena);
     pb_backup_run_spec_set_pipe(op.spec, op.input->to_stdout);
-    if (prepare(&op, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(prepare(&op, err));
     if (op.spec->settings->options->stop && !atl_task_known(op.agent->tasks, atl_request_id(request)))
         backup_jobs_stop_running(jobs);
     const char *id = op.spec->n_vmid == 1 ? atl_arena_format(op.arena, "%" PRIu32, op.spec->vmid[0]) : "";
     backup_task_reply(op.agent, request, "vzdump", id, &op.spec->base);
+    return ATL_OK;
 }
 
 static void add_storage_retention(const struct backup_agent *agent,
@@ -189,29 +187,24 @@ static void add_storage_retention(const struct backup_agent *agent,
         settings->prune_backups = (void *)retention;
 }
 
-static void handle_defaults(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_defaults(struct backup_jobs *jobs, struct atl_request *request,
+                                     const Atoll__Backup__V1__VzdumpDefaultsRequest *in,
+                                     struct atl_error *err)
 {
     static const char *const may_read[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
-    const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
-    const Atoll__Backup__V1__VzdumpDefaultsRequest *in = (const void *)input;
+    const struct backup_agent *agent = jobs->agent;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     Atoll__Backup__V1__VzdumpSettings *given = backup_settings_copy(NULL, arena);
     given->options->storage = in->storage;
     const Atoll__Backup__V1__RunSpec *spec = backup_jobs_spec(agent, given, NULL, arena);
     Atoll__Backup__V1__VzdumpSettings *settings = backup_settings_complete(spec->settings, arena);
     Atoll__Backup__V1__VzdumpOptions *options = settings->options;
-    enum atl_code code = check_node(agent, in->node, &error);
-    if (code == ATL_OK && options->storage != NULL)
-        code = atl_authorizer_require(agent->authorizer, atl_request_principal(request),
-                                      atl_arena_format(arena, "/storage/%s", options->storage), may_read,
-                                      &error);
-    if (code == ATL_OK)
-        code = backup_jobs_check_names(agent, given->options, &error);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_node(agent, in->node, err));
+    if (options->storage != NULL)
+        ATL_TRY(atl_authorizer_require(agent->authorizer, atl_request_principal(request),
+                                       atl_arena_format(arena, "/storage/%s", options->storage), may_read,
+                                       err));
+    ATL_TRY(backup_jobs_check_names(agent, given->options, err));
     if (settings->prune_backups == NULL && options->storage != NULL)
         add_storage_retention(agent, settings, arena);
     if (backup_jobs_permit(agent, request, "/nodes/", agent->node, "Sys.Audit", NULL) != ATL_OK) {
@@ -220,12 +213,13 @@ static void handle_defaults(struct atl_request *request, const ProtobufCMessage 
         for (size_t i = 0; i < spec->n_warning; i++)
             atl_request_warn(request, "%s", spec->warning[i]);
     }
-    atl_request_reply(request, &settings->base);
+    return atl_request_reply(request, &settings->base);
 }
+
+ATL_HANDLERS(backup_v1_Vzdump, struct backup_jobs, .CreateBackup_try = handle_create,
+             .GetDefaults_try = handle_defaults);
 
 void backup_vzdump_serve(struct backup_jobs *jobs)
 {
-    static const struct atl_handler handlers[] = {{"CreateBackup", handle_create},
-                                                  {"GetDefaults", handle_defaults}};
-    atl_bus_serve(jobs->agent->bus, &atl_svc_backup_v1_Vzdump, handlers, ATL_COUNT(handlers), jobs);
+    ATL_SERVE(jobs->agent->bus, backup_v1_Vzdump, jobs);
 }

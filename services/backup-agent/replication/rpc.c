@@ -5,6 +5,7 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "atoll/replication/v1/replication.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "io/zone.h"
 #include "replication/replication.h"
 
@@ -61,40 +62,34 @@ static Atoll__Replication__V1__Job *describe_job(const struct backup_replication
 
 /* --- the jobs --- */
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_list(struct backup_replication *replication, struct atl_request *request,
+                                 const Atoll__Replication__V1__ListJobsRequest *in, struct atl_error *err)
 {
-    (void)input;
-    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    (void)in;
+    struct backup_agent *agent = replication->agent;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__ListJobsReply reply = pb_replication_list_jobs_reply();
     struct backup_replication_view view;
-    struct atl_error error = {0};
     size_t capacity = 0;
-    if (backup_replication_view_read(agent, arena, &view, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(backup_replication_view_read(agent, arena, &view, err));
     for (size_t i = 0; i < view.config.count; i++)
         if (require(agent, request, view.config.jobs[i].section->id, "VM.Audit", NULL) == ATL_OK)
             pb_replication_list_jobs_reply_add_job(&reply, arena, &capacity,
                                                    describe_job(&view.config.jobs[i], arena));
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get(struct backup_replication *replication, struct atl_request *request,
+                                const Atoll__Replication__V1__GetJobRequest *params, struct atl_error *err)
 {
-    const Atoll__Replication__V1__GetJobRequest *params = (const void *)input;
     struct backup_replication_view view;
-    struct atl_error error = {0};
     const struct backup_replication_job *job =
-        open_job(((struct backup_replication *)user)->agent, request, params->id, "VM.Audit", &view, &error);
-    if (job == NULL) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+        open_job(replication->agent, request, params->id, "VM.Audit", &view, err);
+    if (job == NULL)
+        return err->code;
     Atoll__Replication__V1__Job *reply = describe_job(job, view.arena);
     reply->digest = view.config.digest;
-    atl_request_reply(request, &reply->base);
+    return atl_request_reply(request, &reply->base);
 }
 
 static enum atl_code create_job(struct atl_request *request, const ProtobufCMessage *input,
@@ -184,20 +179,21 @@ static void on_guest_checked(const struct atl_reply *answer, void *user)
     atl_request_fail(op->request, &error, NULL);
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_create(struct backup_replication *replication, struct atl_request *request,
+                          const Atoll__Replication__V1__CreateJobRequest *in)
 {
-    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    struct backup_agent *agent = replication->agent;
     struct create_op *op = atl_arena_new(atl_request_arena(request), struct create_op);
     Atoll__Replication__V1__CheckGuestRequest query = pb_replication_check_guest_request();
     struct backup_replication_view view;
     const char *node = NULL;
-    *op = (struct create_op){request, (const void *)input, user};
+    *op = (struct create_op){request, in, replication};
     query.vmid = (uint32_t)strtoul(op->params->id, NULL, 10);
     if (require(agent, request, op->params->id, "VM.Replicate", NULL) == ATL_OK &&
         backup_replication_view_read(agent, atl_request_arena(request), &view, NULL) == ATL_OK)
         node = backup_replication_guest_node(&view, query.vmid);
     if (node == NULL) { /* create_job() reports the error */
-        begin_edit(request, input, user, create_job);
+        begin_edit(request, &in->base, replication, create_job);
         return;
     }
     const struct atl_call_options options = {.deadline = 5 * ATL_SECOND,
@@ -206,14 +202,16 @@ static void handle_create(struct atl_request *request, const ProtobufCMessage *i
                        on_guest_checked, op);
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct backup_replication *replication, struct atl_request *request,
+                          const Atoll__Replication__V1__UpdateJobRequest *in)
 {
-    begin_edit(request, input, user, update_job);
+    begin_edit(request, &in->base, replication, update_job);
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct backup_replication *replication, struct atl_request *request,
+                          const Atoll__Replication__V1__DeleteJobRequest *in)
 {
-    begin_edit(request, input, user, delete_job);
+    begin_edit(request, &in->base, replication, delete_job);
 }
 
 /* --- the jobs of this node --- */
@@ -260,19 +258,15 @@ static Atoll__Replication__V1__JobStatus *describe_status(const struct backup_re
     return row;
 }
 
-static void handle_list_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_list_status(struct backup_replication *replication, struct atl_request *request,
+                                        const Atoll__Replication__V1__ListStatusRequest *params,
+                                        struct atl_error *err)
 {
-    const struct backup_replication *replication = user;
-    const Atoll__Replication__V1__ListStatusRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__ListStatusReply reply = pb_replication_list_status_reply();
     struct backup_replication_view view;
-    struct atl_error error = {0};
     size_t capacity = 0;
-    if (backup_replication_view_read(replication->agent, arena, &view, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(backup_replication_view_read(replication->agent, arena, &view, err));
     for (size_t i = 0; i < view.config.count; i++) {
         const struct backup_replication_job *job = &view.config.jobs[i];
         if ((!params->has_guest || params->guest == job->vmid) &&
@@ -281,13 +275,13 @@ static void handle_list_status(struct atl_request *request, const ProtobufCMessa
             pb_replication_list_status_reply_add_status(&reply, arena, &capacity,
                                                         describe_status(replication, &view, job));
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_index(struct backup_replication *replication, struct atl_request *request,
+                         const Atoll__Replication__V1__NodeJobRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)replication, (void)in;
     static const char *const names[] = {"log", "recover", "schedule_now", "status"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__JobIndexReply reply = pb_replication_job_index_reply();
@@ -299,10 +293,9 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_status(struct backup_replication *replication, struct atl_request *request,
+                          const Atoll__Replication__V1__NodeJobRequest *params)
 {
-    const struct backup_replication *replication = user;
-    const Atoll__Replication__V1__NodeJobRequest *params = (const void *)input;
     struct backup_replication_view view;
     const struct backup_replication_job *job =
         open_own_job(replication->agent, request, params->id, "VM.Audit", &view);
@@ -310,10 +303,9 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
         atl_request_reply(request, &describe_status(replication, &view, job)->base);
 }
 
-static void handle_schedule_now(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_schedule_now(struct backup_replication *replication, struct atl_request *request,
+                                const Atoll__Replication__V1__NodeJobRequest *params)
 {
-    struct backup_replication *replication = user;
-    const Atoll__Replication__V1__NodeJobRequest *params = (const void *)input;
     Atoll__Replication__V1__ScheduleNowReply reply = pb_replication_schedule_now_reply();
     struct backup_replication_view view;
     if (open_own_job(replication->agent, request, params->id, "VM.Replicate", &view) == NULL)
@@ -353,15 +345,16 @@ static void on_log(const struct atl_reply *answer, void *user)
     atl_request_reply(op->request, &reply.base);
 }
 
-static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_log(struct backup_replication *replication, struct atl_request *request,
+                       const Atoll__Replication__V1__ReadLogRequest *in)
 {
     static const char *const audit[] = {"Sys.Audit", NULL};
-    struct backup_agent *agent = ((struct backup_replication *)user)->agent;
+    struct backup_agent *agent = replication->agent;
     struct atl_arena *arena = atl_request_arena(request);
     struct log_op *op = atl_arena_new(arena, struct log_op);
     Atoll__Replication__V1__GetRunRequest query = pb_replication_get_run_request();
     struct backup_replication_view view;
-    *op = (struct log_op){request, (const void *)input};
+    *op = (struct log_op){request, in};
     bool audits_node =
         atl_authorizer_require(agent->authorizer, atl_request_principal(request),
                                atl_arena_format(arena, "/nodes/%s", agent->node), audit, NULL) == ATL_OK;
@@ -372,15 +365,12 @@ static void handle_log(struct atl_request *request, const ProtobufCMessage *inpu
                        &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_log, op);
 }
 
+ATL_HANDLERS(replication_v1_Replication, struct backup_replication, .ListJobs_try = handle_list,
+             .CreateJob = handle_create, .GetJob_try = handle_get, .UpdateJob = handle_update,
+             .DeleteJob = handle_delete, .ListStatus_try = handle_list_status, .JobIndex = handle_index,
+             .GetStatus = handle_status, .ReadLog = handle_log, .ScheduleNow = handle_schedule_now);
+
 void backup_replication_serve(struct backup_replication *replication)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListJobs", handle_list},    {"CreateJob", handle_create},
-        {"GetJob", handle_get},       {"UpdateJob", handle_update},
-        {"DeleteJob", handle_delete}, {"ListStatus", handle_list_status},
-        {"JobIndex", handle_index},   {"GetStatus", handle_status},
-        {"ReadLog", handle_log},      {"ScheduleNow", handle_schedule_now},
-    };
-    atl_bus_serve(replication->agent->bus, &atl_svc_replication_v1_Replication, handlers, ATL_COUNT(handlers),
-                  replication);
+    ATL_SERVE(replication->agent->bus, replication_v1_Replication, replication);
 }

@@ -134,24 +134,23 @@ static void describe_stores(struct backup_stores *stores, struct atl_request *re
         start_query(query, argv, USAGE_TIMEOUT);
 }
 
-void backup_handle_list_stores(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_list_stores(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__NodeRequest *in)
 {
-    (void)input;
-    describe_stores(user, request, NULL);
+    (void)in;
+    describe_stores(stores, request, NULL);
 }
 
-void backup_handle_get_store(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_get_store(struct backup_stores *stores, struct atl_request *request,
+                             const Atoll__Datastore__V1__StoreRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
     if (backup_stores_need(stores->file, request, params->store) != NULL)
         describe_stores(stores, request, params->store);
 }
 
-void backup_handle_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_list_snapshots(struct backup_stores *stores, struct atl_request *request,
+                                  const Atoll__Datastore__V1__StoreRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
     const Atoll__Datastore__V1__Store *store = backup_stores_need(stores->file, request, params->store);
     if (store != NULL)
         start_query(new_query(stores, request),

@@ -5,6 +5,7 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/store/v1/identity.msg.h"
+#include "bus/handlers.h"
 #include "core/store/rights.h"
 #include "pure/assertion.h"
 #include "store/stores.h"
@@ -116,10 +117,10 @@ static struct login_op *new_op(struct backup_stores *stores, struct atl_request 
     return op;
 }
 
-static void handle_admit(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_admit(struct backup_stores *stores, struct atl_request *request,
+                         const Atoll__Datastore__V1__AdmitRequest *params)
 {
-    const Atoll__Datastore__V1__AdmitRequest *params = (const void *)input;
-    struct login_op *op = new_op(user, request, params->pid);
+    struct login_op *op = new_op(stores, request, params->pid);
     Atoll__Store__V1__AuthenticateRequest question = pb_store_authenticate_request();
     question.token = params->token;
     question.ticket = params->ticket;
@@ -129,10 +130,10 @@ static void handle_admit(struct atl_request *request, const ProtobufCMessage *in
                        &(const struct atl_call_options){.parent = request}, on_authenticated, op);
 }
 
-static void handle_readmit(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_readmit(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__ReadmitRequest *params)
 {
-    const Atoll__Datastore__V1__ReadmitRequest *params = (const void *)input;
-    struct login_op *op = new_op(user, request, params->pid);
+    struct login_op *op = new_op(stores, request, params->pid);
     struct atl_assertion claims;
     struct atl_error error = op->stores->file_error;
     op->assertion = params->assertion;
@@ -201,10 +202,10 @@ static void begin_login(struct atl_request *request, bool cancelled, void *user)
                        &(const struct atl_call_options){.parent = request}, on_logged_in, op);
 }
 
-static void handle_issue_ticket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_issue_ticket(struct backup_stores *stores, struct atl_request *request,
+                                const Atoll__Datastore__V1__TicketRequest *params)
 {
-    const Atoll__Datastore__V1__TicketRequest *params = (const void *)input;
-    struct login_op *op = new_op(user, request, params->pid);
+    struct login_op *op = new_op(stores, request, params->pid);
     op->user = params->username;
     op->password = params->password;
     begin_login(request, false, op);
@@ -229,16 +230,13 @@ static enum atl_code check_sync(const struct backup_stores *stores,
     return backup_check_remote(stores, params->sync->remote, err);
 }
 
-static void handle_start_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_start_job(struct backup_stores *stores, struct atl_request *request,
+                                      const Atoll__Datastore__V1__StartJobRequest *params,
+                                      struct atl_error *err)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__StartJobRequest *params = (const void *)input;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
-    struct atl_error error = {0};
-    if (params->sync != NULL && check_sync(stores, params, atl_request_arena(request), &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    if (params->sync != NULL && check_sync(stores, params, atl_request_arena(request), err) != ATL_OK)
+        return err->code;
     job.store = backup_stores_need(stores->file, request, params->store);
     job.verify = params->verify;
     job.move = params->move;
@@ -246,36 +244,33 @@ static void handle_start_job(struct atl_request *request, const ProtobufCMessage
     job.remote_store = params->remote_store;
     if (job.store != NULL)
         backup_job_reply(stores, request, params->user, &job);
+    return ATL_OK;
 }
 
-static void handle_add_store(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_add_store(struct backup_stores *stores, struct atl_request *request,
+                                      const Atoll__Datastore__V1__Store *in, struct atl_error *err)
 {
-    struct backup_stores *stores = user;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
-    Atoll__Datastore__V1__Store store = *(const Atoll__Datastore__V1__Store *)input;
-    struct atl_error error = {0};
+    Atoll__Datastore__V1__Store store = *in;
     pb_datastore_store_set_changed(&store, atl_clock_wall_seconds());
-    enum atl_code code = backup_check_new_store(draft, &store, &error);
+    enum atl_code code = backup_check_new_store(draft, &store, err);
     if (code == ATL_OK)
-        code = backup_listener_start(stores, draft->listen, &error);
+        code = backup_listener_start(stores, draft->listen, err);
     pb_datastore_stores_file_add_stores(draft, arena, NULL, &store);
     if (code == ATL_OK)
-        code = backup_stores_save(stores, draft, &error);
+        code = backup_stores_save(stores, draft, err);
     backup_listener_follow(stores);
-    if (code == ATL_OK)
-        atl_request_reply(request, &backup_listener_describe(stores, arena)->base);
-    else
-        atl_request_fail(request, &error, NULL);
+    if (code != ATL_OK)
+        return code;
+    return atl_request_reply(request, &backup_listener_describe(stores, arena)->base);
 }
+
+ATL_HANDLERS(datastore_v1_StoreServer, struct backup_stores, .Admit = handle_admit, .Readmit = handle_readmit,
+             .IssueTicket = handle_issue_ticket, .StartJob_try = handle_start_job,
+             .AddStore_try = handle_add_store);
 
 void backup_serve_store_server(struct backup_stores *stores)
 {
-    static const struct atl_handler handlers[] = {{"Admit", handle_admit},
-                                                  {"Readmit", handle_readmit},
-                                                  {"IssueTicket", handle_issue_ticket},
-                                                  {"StartJob", handle_start_job},
-                                                  {"AddStore", handle_add_store}};
-    atl_bus_serve(stores->agent->bus, &atl_svc_datastore_v1_StoreServer, handlers, ATL_COUNT(handlers),
-                  stores);
+    ATL_SERVE(stores->agent->bus, datastore_v1_StoreServer, stores);
 }

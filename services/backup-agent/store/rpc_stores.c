@@ -3,6 +3,7 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
+#include "bus/handlers.h"
 #include "pure/retention.h"
 #include "store/stores.h"
 #include "task/request.h"
@@ -26,10 +27,9 @@ static void plan_storage(const struct backup_stores *stores, struct atl_request 
     job->storage = storage;
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_create(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__CreateRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__CreateRequest *params = (const void *)input;
     Atoll__Datastore__V1__Store store = pb_datastore_store();
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     struct atl_error error = stores->file_error;
@@ -51,10 +51,9 @@ static void handle_create(struct atl_request *request, const ProtobufCMessage *i
     backup_task_reply(stores->agent, request, BACKUP_TASK_CREATE, store.store, &job.base);
 }
 
-static void handle_connect(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_connect(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__ConnectRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__ConnectRequest *params = (const void *)input;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     job.store = backup_stores_need(stores->file, request, params->store);
     if (job.store == NULL)
@@ -64,11 +63,11 @@ static void handle_connect(struct atl_request *request, const ProtobufCMessage *
     backup_task_reply(stores->agent, request, BACKUP_TASK_CONNECT, params->store, &job.base);
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__UpdateRequest *params)
 {
-    const Atoll__Datastore__V1__UpdateRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
     struct atl_error error = {0};
     if (store == NULL)
@@ -77,13 +76,13 @@ static void handle_update(struct atl_request *request, const ProtobufCMessage *i
     if (backup_change_settings(&atl_msg_datastore_v1_Settings, &store->settings->base,
                                (const void *)params->settings, params->delete_, arena, &error) == ATL_OK)
         error.code = backup_check_settings(store->settings, &error);
-    backup_stores_answer(user, request, draft, &error);
+    backup_stores_answer(stores, request, draft, &error);
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__StoreRequest *params)
 {
-    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, atl_request_arena(request));
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, atl_request_arena(request));
     const Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
     if (store == NULL)
         return;
@@ -97,7 +96,7 @@ static void handle_delete(struct atl_request *request, const ProtobufCMessage *i
         if (strcmp(draft->syncs[i]->store, params->store) != 0)
             draft->syncs[kept++] = draft->syncs[i];
     draft->n_syncs = kept;
-    backup_stores_answer(user, request, draft, &(struct atl_error){0});
+    backup_stores_answer(stores, request, draft, &(struct atl_error){0});
 }
 
 static void start_job(struct backup_stores *stores, struct atl_request *request, const char *store,
@@ -119,84 +118,77 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
         backup_job_reply(stores, request, atl_task_owner(request), job);
 }
 
-static void handle_collect(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_collect(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__StoreRequest *in)
 {
     Atoll__Datastore__V1__Job job = pb_datastore_job();
-    start_job(user, request, ((const Atoll__Datastore__V1__StoreRequest *)input)->store, &job);
+    start_job(stores, request, in->store, &job);
 }
 
-static void handle_verify(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_verify(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__VerifyRequest *in)
 {
-    Atoll__Datastore__V1__VerifyRequest params = *(const Atoll__Datastore__V1__VerifyRequest *)input;
+    Atoll__Datastore__V1__VerifyRequest params = *in;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     job.verify = &params;
-    start_job(user, request, params.store, &job);
+    start_job(stores, request, params.store, &job);
 }
 
-static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_prune(struct backup_stores *stores, struct atl_request *request,
+                         const Atoll__Datastore__V1__PruneRequest *in)
 {
-    Atoll__Datastore__V1__PruneRequest params = *(const Atoll__Datastore__V1__PruneRequest *)input;
+    Atoll__Datastore__V1__PruneRequest params = *in;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     job.prune = &params;
-    start_job(user, request, params.store, &job);
+    start_job(stores, request, params.store, &job);
 }
 
-static void handle_change_owner(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_change_owner(struct backup_stores *stores, struct atl_request *request,
+                                         const Atoll__Datastore__V1__ChangeOwnerRequest *in,
+                                         struct atl_error *err)
 {
-    Atoll__Datastore__V1__ChangeOwnerRequest params =
-        *(const Atoll__Datastore__V1__ChangeOwnerRequest *)input;
+    Atoll__Datastore__V1__ChangeOwnerRequest params = *in;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
-    struct atl_error error = {0};
     job.change_owner = &params;
     if (atl_userid_valid(params.owner) || atl_tokenid_valid(params.owner)) {
-        start_job(user, request, params.store, &job);
-        return;
+        start_job(stores, request, params.store, &job);
+        return ATL_OK;
     }
-    atl_fail(&error, ATL_E_INVALID, "owner", "owner must be a user or an API token");
-    atl_request_fail(request, &error, NULL);
+    atl_fail(err, ATL_E_INVALID, "owner", "owner must be a user or an API token");
+    return err->code;
 }
 
-static void handle_get_server(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get_server(struct backup_stores *stores, struct atl_request *request,
+                              const Atoll__Datastore__V1__NodeRequest *in)
 {
-    (void)input;
-    atl_request_reply(request, &backup_listener_describe(user, atl_request_arena(request))->base);
+    (void)in;
+    atl_request_reply(request, &backup_listener_describe(stores, atl_request_arena(request))->base);
 }
 
-static void handle_update_server(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update_server(struct backup_stores *stores, struct atl_request *request,
+                                 const Atoll__Datastore__V1__UpdateServerRequest *params)
 {
-    const Atoll__Datastore__V1__UpdateServerRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     struct atl_error error = {0};
     if (backup_change_settings(&atl_msg_datastore_v1_Listen, &draft->listen->base,
                                (const void *)params->listen, params->delete_, arena, &error) == ATL_OK &&
         draft->n_stores > 0)
-        error.code = backup_listener_start(user, draft->listen, &error);
-    backup_stores_answer(user, request, draft, &error);
+        error.code = backup_listener_start(stores, draft->listen, &error);
+    backup_stores_answer(stores, request, draft, &error);
 }
+
+ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handle_list_stores,
+             .Get = backup_handle_get_store, .ListSnapshots = backup_handle_list_snapshots,
+             .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
+             .Delete = handle_delete, .Collect = handle_collect, .Verify = handle_verify,
+             .Prune = handle_prune, .ChangeOwner_try = handle_change_owner,
+             .ListSyncs = backup_handle_list_syncs, .CreateSync = backup_handle_create_sync,
+             .UpdateSync = backup_handle_update_sync, .DeleteSync = backup_handle_delete_sync,
+             .RunSync = backup_handle_run_sync, .GetServer = handle_get_server,
+             .UpdateServer = handle_update_server);
 
 void backup_serve_stores(struct backup_stores *stores)
 {
-    static const struct atl_handler handlers[] = {
-        {"List", backup_handle_list_stores},
-        {"Get", backup_handle_get_store},
-        {"ListSnapshots", backup_handle_list_snapshots},
-        {"Create", handle_create},
-        {"Connect", handle_connect},
-        {"Update", handle_update},
-        {"Delete", handle_delete},
-        {"Collect", handle_collect},
-        {"Verify", handle_verify},
-        {"Prune", handle_prune},
-        {"ChangeOwner", handle_change_owner},
-        {"ListSyncs", backup_handle_list_syncs},
-        {"CreateSync", backup_handle_create_sync},
-        {"UpdateSync", backup_handle_update_sync},
-        {"DeleteSync", backup_handle_delete_sync},
-        {"RunSync", backup_handle_run_sync},
-        {"GetServer", handle_get_server},
-        {"UpdateServer", handle_update_server},
-    };
-    atl_bus_serve(stores->agent->bus, &atl_svc_datastore_v1_Datastores, handlers, ATL_COUNT(handlers),
-                  stores);
+    ATL_SERVE(stores->agent->bus, datastore_v1_Datastores, stores);
 }

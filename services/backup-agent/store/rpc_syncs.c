@@ -22,10 +22,9 @@ static Atoll__Datastore__V1__Sync *need_sync(const Atoll__Datastore__V1__StoresF
     return sync;
 }
 
-void backup_handle_list_syncs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_list_syncs(struct backup_stores *stores, struct atl_request *request,
+                              const Atoll__Datastore__V1__StoreRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__StoreRequest *params = (const void *)input;
     Atoll__Datastore__V1__SyncsReply reply = pb_datastore_syncs_reply();
     size_t capacity = 0;
     backup_schedule_refresh(stores);
@@ -53,11 +52,11 @@ enum atl_code backup_check_remote(const struct backup_stores *stores, const char
     return atl_fail(err, ATL_E_INVALID, "remote", "'%s' is not a storage of type pbs", storage);
 }
 
-void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__CreateSyncRequest *params)
 {
-    const Atoll__Datastore__V1__CreateSyncRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, arena);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
     struct atl_error error = {0};
     if (backup_stores_need(draft, request, params->store) == NULL)
@@ -67,7 +66,7 @@ void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessa
     else if (draft->n_syncs >= SYNCS_MAX)
         atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
     else if (backup_check_sync(params->settings, params->direction, &error) == ATL_OK)
-        error.code = backup_check_remote(user, params->remote, &error);
+        error.code = backup_check_remote(stores, params->remote, &error);
     sync.id = params->id;
     sync.store = params->store;
     sync.remote = params->remote;
@@ -77,13 +76,12 @@ void backup_handle_create_sync(struct atl_request *request, const ProtobufCMessa
     sync.owner = atl_arena_format(arena, "%s@sync", params->id);
     pb_datastore_sync_set_changed(&sync, atl_clock_wall_seconds());
     pb_datastore_stores_file_add_syncs(draft, arena, NULL, &sync);
-    backup_stores_answer(user, request, draft, &error);
+    backup_stores_answer(stores, request, draft, &error);
 }
 
-void backup_handle_update_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_update_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__UpdateSyncRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__UpdateSyncRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     Atoll__Datastore__V1__Sync *sync = need_sync(draft, request, params->store, params->id);
@@ -100,10 +98,10 @@ void backup_handle_update_sync(struct atl_request *request, const ProtobufCMessa
     backup_stores_answer(stores, request, draft, &error);
 }
 
-void backup_handle_delete_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_delete_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__SyncRequest *params)
 {
-    const Atoll__Datastore__V1__SyncRequest *params = (const void *)input;
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(user, atl_request_arena(request));
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, atl_request_arena(request));
     const Atoll__Datastore__V1__Sync *sync = need_sync(draft, request, params->store, params->id);
     if (sync == NULL)
         return;
@@ -112,13 +110,12 @@ void backup_handle_delete_sync(struct atl_request *request, const ProtobufCMessa
         if (draft->syncs[i] != sync)
             draft->syncs[kept++] = draft->syncs[i];
     draft->n_syncs = kept;
-    backup_stores_answer(user, request, draft, &(struct atl_error){0});
+    backup_stores_answer(stores, request, draft, &(struct atl_error){0});
 }
 
-void backup_handle_run_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void backup_handle_run_sync(struct backup_stores *stores, struct atl_request *request,
+                            const Atoll__Datastore__V1__SyncRequest *params)
 {
-    struct backup_stores *stores = user;
-    const Atoll__Datastore__V1__SyncRequest *params = (const void *)input;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     job.store = backup_find_store(stores->file, params->store);
     job.sync = need_sync(stores->file, request, params->store, params->id);

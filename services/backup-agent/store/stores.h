@@ -2,6 +2,7 @@
 #ifndef BACKUP_STORE_STORES_H
 #define BACKUP_STORE_STORES_H
 
+#include "atoll/datastore/v1/datastore.atl.h"
 #include "backup.h"
 #include "backup/format/key.h"
 #include "core/store/settings.h"
@@ -77,9 +78,22 @@ void backup_schedule_done(struct backup_stores *stores);
 
 void backup_serve_stores(struct backup_stores *stores);
 void backup_serve_store_server(struct backup_stores *stores);
-atl_handler_fn backup_handle_list_stores, backup_handle_get_store, backup_handle_list_snapshots;
-atl_handler_fn backup_handle_list_syncs, backup_handle_create_sync, backup_handle_update_sync,
-    backup_handle_delete_sync, backup_handle_run_sync;
+void backup_handle_list_stores(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__NodeRequest *in);
+void backup_handle_get_store(struct backup_stores *stores, struct atl_request *request,
+                             const Atoll__Datastore__V1__StoreRequest *params);
+void backup_handle_list_snapshots(struct backup_stores *stores, struct atl_request *request,
+                                  const Atoll__Datastore__V1__StoreRequest *params);
+void backup_handle_list_syncs(struct backup_stores *stores, struct atl_request *request,
+                              const Atoll__Datastore__V1__StoreRequest *params);
+void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__CreateSyncRequest *params);
+void backup_handle_update_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__UpdateSyncRequest *params);
+void backup_handle_delete_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__SyncRequest *params);
+void backup_handle_run_sync(struct backup_stores *stores, struct atl_request *request,
+                            const Atoll__Datastore__V1__SyncRequest *params);
 /* Errors: INVALID the storage is not of type pbs. */
 ATL_MUST_CHECK enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
                                                  struct atl_error *err);

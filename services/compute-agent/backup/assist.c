@@ -11,6 +11,7 @@
 #include "backup/backup.h"
 #include "backup/failed_logs.h"
 #include "backup/restore_test.h"
+#include "bus/handlers.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
@@ -47,14 +48,12 @@ static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backu
     return ATL_OK;
 }
 
-static void handle_follow(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_follow(struct compute_agent *compute, struct atl_request *request,
+                                   const Atoll__Backup__V1__FollowRequest *in, struct atl_error *err)
 {
     Atoll__Backup__V1__FollowReply reply = pb_backup_follow_reply();
-    struct atl_error error = {0};
-    if (read_task(user, (const void *)input, atl_request_arena(request), &reply, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        atl_request_reply(request, &reply.base);
+    ATL_TRY(read_task(compute, in, atl_request_arena(request), &reply, err));
+    return atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code send_mail(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
@@ -189,19 +188,22 @@ static enum atl_code finish_folder(struct atl_task *task, const uint8_t *spec, s
     return code;
 }
 
-static void handle_send_mail(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_send_mail(struct compute_agent *compute, struct atl_request *request,
+                             const Atoll__Backup__V1__Mail *in)
 {
-    compute_backup_task_reply(user, request, "backupmail", 0, "root@pam", input);
+    compute_backup_task_reply(compute, request, "backupmail", 0, "root@pam", &in->base);
 }
 
-static void handle_finish_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_finish_folder(struct compute_agent *compute, struct atl_request *request,
+                                 const Atoll__Backup__V1__FinishFolderRequest *in)
 {
-    compute_backup_task_reply(user, request, "backupfolder", 0, "root@pam", input);
+    compute_backup_task_reply(compute, request, "backupfolder", 0, "root@pam", &in->base);
 }
 
-static void handle_test_restore(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_test_restore(struct compute_agent *compute, struct atl_request *request,
+                                const Atoll__Backup__V1__TestRestoreRequest *in)
 {
-    compute_backup_task_reply(user, request, "backuptest", 0, "root@pam", input);
+    compute_backup_task_reply(compute, request, "backuptest", 0, "root@pam", &in->base);
 }
 
 struct assist {
@@ -239,18 +241,18 @@ static void on_task_changed(void *self, const struct atl_task_info *info)
         plan_cleanup(self);
 }
 
+ATL_HANDLERS(backup_v1_JobAssist, struct compute_agent, .Follow_try = handle_follow,
+             .SendMail = handle_send_mail, .FinishFolder = handle_finish_folder,
+             .TestRestore = handle_test_restore);
+
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler handlers[] = {{"Follow", handle_follow},
-                                                  {"SendMail", handle_send_mail},
-                                                  {"FinishFolder", handle_finish_folder},
-                                                  {"TestRestore", handle_test_restore}};
     (void)err;
     struct assist *assist = atl_new0(struct assist);
     assist->compute = compute;
     plan_cleanup(assist);
     *ret_self = assist;
-    atl_bus_serve(compute->bus, &atl_svc_backup_v1_JobAssist, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, backup_v1_JobAssist, compute);
     return ATL_OK;
 }
 

@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/file_restore.msg.h"
 #include "atoll/backup/v1/place.msg.h"
 #include "backup/file_restore.h"
+#include "bus/handlers.h"
 
 /* Lives in the request's arena. */
 struct locate_op {
@@ -62,32 +63,33 @@ static void locate_backup(struct locate_op op, const char *volume)
                        &(struct atl_call_options){0}, on_located, atl_arena_copy(arena, &op, sizeof op));
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct compute_file_restore *module, struct atl_request *request,
+                        const Atoll__Backup__V1__FileListRequest *in)
 {
-    const Atoll__Backup__V1__FileListRequest *in = (const void *)input;
-    struct locate_op op = {user, request, in->storage, pb_backup_browse_request()};
+    struct locate_op op = {module, request, in->storage, pb_backup_browse_request()};
     op.question.filepath = in->filepath;
     locate_backup(op, in->volume);
 }
 
-static void handle_download(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_download(struct compute_file_restore *module, struct atl_request *request,
+                            const Atoll__Backup__V1__FileDownloadRequest *in)
 {
-    const Atoll__Backup__V1__FileDownloadRequest *in = (const void *)input;
-    struct locate_op op = {user, request, in->storage, pb_backup_browse_request()};
+    struct locate_op op = {module, request, in->storage, pb_backup_browse_request()};
     op.question.filepath = in->filepath;
     pb_backup_browse_request_set_download(&op.question, true);
     pb_backup_browse_request_set_tar(&op.question, in->tar);
     locate_backup(op, in->volume);
 }
 
+ATL_HANDLERS(backup_v1_FileRestore, struct compute_file_restore, .ListFiles = handle_list,
+             .DownloadFile = handle_download);
+
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler handlers[] = {{"ListFiles", handle_list},
-                                                  {"DownloadFile", handle_download}};
     (void)err;
     struct compute_file_restore *module = atl_new0(struct compute_file_restore);
     module->compute = compute;
-    atl_bus_serve(compute->bus, &atl_svc_backup_v1_FileRestore, handlers, ATL_COUNT(handlers), module);
+    ATL_SERVE(compute->bus, backup_v1_FileRestore, module);
     *ret_self = module;
     return ATL_OK;
 }

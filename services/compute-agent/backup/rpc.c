@@ -4,6 +4,7 @@
 #include "atoll/backup/v1/guest.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/backup.h"
+#include "bus/handlers.h"
 #include "guest/guest.h"
 #include "task/request.h"
 
@@ -15,23 +16,22 @@ void compute_backup_task_reply(struct compute_agent *compute, struct atl_request
                    (struct atl_task_start){.type = type, .id = id, .user = user, .spec = spec});
 }
 
-static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_start(struct compute_agent *compute, struct atl_request *request,
+                                  const Atoll__Backup__V1__GuestBackup *backup, struct atl_error *err)
 {
-    const Atoll__Backup__V1__GuestBackup *backup = (const void *)input;
-    struct compute_agent *compute = user;
-    struct atl_error error = {0};
     if (compute_guest_file(compute, &compute_ct_kind, backup->vmid) != NULL)
         compute_ct_backup_start(compute, request, backup);
-    else if (compute_guest_require_file(compute, &compute_vm_kind, backup->vmid, &error) != NULL)
+    else if (compute_guest_require_file(compute, &compute_vm_kind, backup->vmid, err) != NULL)
         compute_vm_backup_start(compute, request, backup);
     else
-        atl_request_fail(request, &error, NULL);
+        return err->code;
+    return ATL_OK;
 }
 
-static void handle_run_hook(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_run_hook(struct compute_agent *compute, struct atl_request *request,
+                            const Atoll__Backup__V1__HookRequest *hook)
 {
-    const Atoll__Backup__V1__HookRequest *hook = (const void *)input;
-    compute_backup_task_reply(user, request, "backuphook", 0, hook->user, input);
+    compute_backup_task_reply(compute, request, "backuphook", 0, hook->user, &hook->base);
 }
 
 static enum atl_code stop_task(struct compute_agent *compute, const char *upid, struct atl_error *err)
@@ -43,23 +43,22 @@ static enum atl_code stop_task(struct compute_agent *compute, const char *upid, 
     return atl_task_stop(compute->reader, upid, err);
 }
 
-static void handle_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_stop(struct compute_agent *compute, struct atl_request *request,
+                                 const Atoll__Task__V1__TaskRef *in, struct atl_error *err)
 {
-    struct atl_error error = {0};
     Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    if (stop_task(user, ((const Atoll__Task__V1__TaskRef *)input)->upid, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        atl_request_reply(request, &reply.base);
+    ATL_TRY(stop_task(compute, in->upid, err));
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(backup_v1_GuestBackups, struct compute_agent, .Start_try = handle_start,
+             .RunHook = handle_run_hook, .Stop_try = handle_stop);
 
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler handlers[] = {
-        {"Start", handle_start}, {"RunHook", handle_run_hook}, {"Stop", handle_stop}};
     (void)err;
     *ret_self = compute;
-    atl_bus_serve(compute->bus, &atl_svc_backup_v1_GuestBackups, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, backup_v1_GuestBackups, compute);
     return ATL_OK;
 }
 

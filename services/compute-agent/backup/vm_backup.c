@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/config.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
@@ -25,12 +26,13 @@ void compute_vm_backup_start(struct compute_agent *compute, struct atl_request *
     compute_backup_task_reply(compute, request, "qmbackup", backup->vmid, backup->user, &spec->base);
 }
 
+ATL_HANDLERS(backup_v1_BackupConfigs, struct compute_agent, .ExtractConfig = compute_vm_extract_config);
+
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler handlers[] = {{"ExtractConfig", compute_vm_extract_config}};
     (void)err;
     *ret_self = compute;
-    atl_bus_serve(compute->bus, &atl_svc_backup_v1_BackupConfigs, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, backup_v1_BackupConfigs, compute);
     return ATL_OK;
 }
 

@@ -2,6 +2,7 @@
 #ifndef COMPUTE_BACKUP_VM_BACKUP_H
 #define COMPUTE_BACKUP_VM_BACKUP_H
 
+#include "atoll/backup/v1/config.atl.h"
 #include "backup/backup.h"
 #include "backup/scratch.h"
 #include "core/vm/backup.h"
@@ -35,7 +36,8 @@ typedef void compute_vm_contents_fn(const Atoll__Backup__V1__BackupPlace *place,
 void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request,
                               uint32_t restored_id, const char *archive, compute_vm_contents_fn *fn,
                               void *user);
-atl_handler_fn compute_vm_extract_config;
+void compute_vm_extract_config(struct compute_agent *compute, struct atl_request *request,
+                               const Atoll__Backup__V1__ExtractConfigRequest *in);
 
 /* --- vm_mover.c: atoll-backup-image and the servers of its disks --- */
 

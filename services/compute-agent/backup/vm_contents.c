@@ -199,13 +199,14 @@ static void reply_for_container(const Atoll__Backup__V1__FilesContents *contents
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_extract_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_extract_config(struct compute_agent *compute, struct atl_request *request,
+                               const Atoll__Backup__V1__ExtractConfigRequest *in)
 {
-    const struct contents_op op = {.compute = user,
+    const struct contents_op op = {.compute = compute,
                                    .request = request,
                                    .field = "volume",
                                    .fn = reply_for_vm,
                                    .container_fn = reply_for_container,
                                    .user = request};
-    read_contents(&op, ((const Atoll__Backup__V1__ExtractConfigRequest *)input)->volume);
+    read_contents(&op, in->volume);
 }

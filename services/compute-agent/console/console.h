@@ -2,7 +2,11 @@
 #ifndef COMPUTE_CONSOLE_CONSOLE_H
 #define COMPUTE_CONSOLE_CONSOLE_H
 
+#include "atoll/access/v1/console.atl.h"
 #include "atoll/console/v1/console.pb-c.h"
+#include "atoll/lxc/v1/console.atl.h"
+#include "atoll/node/v1/console.atl.h"
+#include "atoll/qemu/v1/console.atl.h"
 #include "compute.h"
 #include "stream/stream.h"
 
@@ -66,13 +70,40 @@ const char *compute_console_path(const struct compute_console_module *module, ui
                                  struct atl_arena *arena);
 
 /* The handlers get the console module as their user. */
-atl_handler_fn compute_console_vm_vnc, compute_console_vm_term, compute_console_vm_spice;
-atl_handler_fn compute_console_ct_term, compute_console_ct_enter, compute_console_node_term;
-atl_handler_fn compute_console_ct_vnc, compute_console_ct_spice, compute_console_node_vnc,
-    compute_console_node_spice;
-atl_handler_fn compute_console_vm_websocket, compute_console_ct_websocket, compute_console_node_websocket;
-atl_handler_fn compute_console_attach, compute_console_tunnel, compute_console_verify;
-atl_handler_fn compute_console_sendkey;
+void compute_console_vm_vnc(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Qemu__V1__VncproxyRequest *in);
+void compute_console_vm_term(struct compute_console_module *module, struct atl_request *request,
+                             const Atoll__Qemu__V1__TermproxyRequest *in);
+void compute_console_vm_spice(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Qemu__V1__SpiceproxyRequest *in);
+void compute_console_ct_term(struct compute_console_module *module, struct atl_request *request,
+                             const Atoll__Lxc__V1__TermproxyRequest *in);
+enum atl_code compute_console_ct_enter(struct compute_console_module *module, struct atl_request *request,
+                                       const Atoll__Console__V1__EnterRequest *in, struct atl_error *err);
+void compute_console_node_term(struct compute_console_module *module, struct atl_request *request,
+                               const Atoll__Node__V1__TermproxyRequest *in);
+void compute_console_ct_vnc(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Lxc__V1__VncproxyRequest *in);
+void compute_console_ct_spice(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Lxc__V1__SpiceproxyRequest *in);
+void compute_console_node_vnc(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Node__V1__VncshellRequest *in);
+void compute_console_node_spice(struct compute_console_module *module, struct atl_request *request,
+                                const Atoll__Node__V1__SpiceshellRequest *in);
+void compute_console_vm_websocket(struct compute_console_module *module, struct atl_request *request,
+                                  const Atoll__Qemu__V1__VncwebsocketRequest *in);
+void compute_console_ct_websocket(struct compute_console_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__VncwebsocketRequest *in);
+void compute_console_node_websocket(struct compute_console_module *module, struct atl_request *request,
+                                    const Atoll__Node__V1__VncwebsocketRequest *in);
+enum atl_code compute_console_attach(struct compute_console_module *module, struct atl_request *request,
+                                     const Atoll__Console__V1__AttachRequest *in, struct atl_error *err);
+void compute_console_tunnel(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Console__V1__TunnelRequest *in);
+void compute_console_verify(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Access__V1__VncticketRequest *in);
+enum atl_code compute_console_sendkey(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Qemu__V1__SendkeyRequest *in, struct atl_error *err);
 
 atl_task_fn compute_console_task;
 

@@ -125,22 +125,22 @@ static struct compute_vm_module *vm_module_of(const struct compute_console_modul
     return compute_module_state(module->compute, &compute_vm_module);
 }
 
-void compute_console_vm_vnc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_vm_vnc(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Qemu__V1__VncproxyRequest *in)
 {
-    const Atoll__Qemu__V1__VncproxyRequest *in = (const void *)input;
-    compute_vm_refresh_state(vm_module_of(user), request, input, in->vmid, open_screen);
+    compute_vm_refresh_state(vm_module_of(module), request, &in->base, in->vmid, open_screen);
 }
 
-void compute_console_vm_term(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_vm_term(struct compute_console_module *module, struct atl_request *request,
+                             const Atoll__Qemu__V1__TermproxyRequest *in)
 {
-    const Atoll__Qemu__V1__TermproxyRequest *in = (const void *)input;
-    compute_vm_refresh_state(vm_module_of(user), request, input, in->vmid, open_serial);
+    compute_vm_refresh_state(vm_module_of(module), request, &in->base, in->vmid, open_serial);
 }
 
-void compute_console_vm_spice(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_vm_spice(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Qemu__V1__SpiceproxyRequest *in)
 {
-    const Atoll__Qemu__V1__SpiceproxyRequest *in = (const void *)input;
-    compute_vm_refresh_state(vm_module_of(user), request, input, in->vmid, open_spice);
+    compute_vm_refresh_state(vm_module_of(module), request, &in->base, in->vmid, open_spice);
 }
 
 /* --- containers --- */
@@ -183,10 +183,10 @@ static struct compute_console_order order_terminal(uint32_t vmid)
         .task_type = "vncproxy", .vmid = vmid, .kind = ATOLL__CONSOLE__V1__WORK__KIND__PROGRAM};
 }
 
-void compute_console_ct_vnc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_ct_vnc(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Lxc__V1__VncproxyRequest *in)
 {
-    const Atoll__Lxc__V1__VncproxyRequest *in = (const void *)input;
-    open_container(user, request, NULL,
+    open_container(module, request, NULL,
                    (struct compute_console_order){.task_type = "vncproxy",
                                                   .vmid = in->vmid,
                                                   .kind = ATOLL__CONSOLE__V1__WORK__KIND__SCREEN,
@@ -194,11 +194,11 @@ void compute_console_ct_vnc(struct atl_request *request, const ProtobufCMessage 
                                                   .height = in->height});
 }
 
-void compute_console_ct_spice(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_ct_spice(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Lxc__V1__SpiceproxyRequest *in)
 {
-    const Atoll__Lxc__V1__SpiceproxyRequest *in = (const void *)input;
     const char *title = atl_arena_format(atl_request_arena(request), "CT %" PRIu32, in->vmid);
-    open_container(user, request, NULL,
+    open_container(module, request, NULL,
                    (struct compute_console_order){.task_type = "spiceproxy",
                                                   .vmid = in->vmid,
                                                   .kind = ATOLL__CONSOLE__V1__WORK__KIND__SPICE,
@@ -206,21 +206,18 @@ void compute_console_ct_spice(struct atl_request *request, const ProtobufCMessag
                                                   .proxy = in->proxy});
 }
 
-void compute_console_ct_term(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_ct_term(struct compute_console_module *module, struct atl_request *request,
+                             const Atoll__Lxc__V1__TermproxyRequest *in)
 {
-    const Atoll__Lxc__V1__TermproxyRequest *in = (const void *)input;
-    open_container(user, request, NULL, order_terminal(in->vmid));
+    open_container(module, request, NULL, order_terminal(in->vmid));
 }
 
-void compute_console_ct_enter(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_console_ct_enter(struct compute_console_module *module, struct atl_request *request,
+                                       const Atoll__Console__V1__EnterRequest *in, struct atl_error *err)
 {
-    const Atoll__Console__V1__EnterRequest *in = (const void *)input;
-    struct compute_console_module *module = user;
-    struct atl_error error = {0};
-    if (compute_require_host(module->compute, request, NULL, "a shell without a login", &error) == ATL_OK)
-        open_container(module, request, "shell", order_terminal(in->vmid));
-    else
-        atl_request_fail(request, &error, NULL);
+    ATL_TRY(compute_require_host(module->compute, request, NULL, "a shell without a login", err));
+    open_container(module, request, "shell", order_terminal(in->vmid));
+    return ATL_OK;
 }
 
 /* --- the node --- */
@@ -263,28 +260,28 @@ static void open_shell(struct compute_console_module *module, struct atl_request
     compute_console_start(module, request, &order);
 }
 
-void compute_console_node_term(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_node_term(struct compute_console_module *module, struct atl_request *request,
+                               const Atoll__Node__V1__TermproxyRequest *in)
 {
-    const Atoll__Node__V1__TermproxyRequest *in = (const void *)input;
-    open_shell(user, request, in->cmd,
+    open_shell(module, request, in->cmd,
                (struct compute_console_order){.task_type = "vncshell",
                                               .kind = ATOLL__CONSOLE__V1__WORK__KIND__PROGRAM});
 }
 
-void compute_console_node_vnc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_node_vnc(struct compute_console_module *module, struct atl_request *request,
+                              const Atoll__Node__V1__VncshellRequest *in)
 {
-    const Atoll__Node__V1__VncshellRequest *in = (const void *)input;
-    open_shell(user, request, in->cmd,
+    open_shell(module, request, in->cmd,
                (struct compute_console_order){.task_type = "vncshell",
                                               .kind = ATOLL__CONSOLE__V1__WORK__KIND__SCREEN,
                                               .width = in->width,
                                               .height = in->height});
 }
 
-void compute_console_node_spice(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_node_spice(struct compute_console_module *module, struct atl_request *request,
+                                const Atoll__Node__V1__SpiceshellRequest *in)
 {
-    const Atoll__Node__V1__SpiceshellRequest *in = (const void *)input;
-    open_shell(user, request, in->cmd,
+    open_shell(module, request, in->cmd,
                (struct compute_console_order){.task_type = "spiceshell",
                                               .kind = ATOLL__CONSOLE__V1__WORK__KIND__SPICE,
                                               .title = "Shell",

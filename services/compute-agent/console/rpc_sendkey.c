@@ -58,23 +58,19 @@ static enum atl_code check_request(const struct compute_vm_module *qemu, struct 
     return ATL_OK;
 }
 
-void compute_console_sendkey(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_console_sendkey(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Qemu__V1__SendkeyRequest *in, struct atl_error *err)
 {
-    const struct compute_console_module *module = user;
-    const Atoll__Qemu__V1__SendkeyRequest *in = (const void *)input;
     const struct compute_vm_module *qemu = compute_module_state(module->compute, &compute_vm_module);
-    struct atl_error error = {0};
-    if (check_request(qemu, request, in, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_request(qemu, request, in, err));
     struct key_op *op = atl_new0(struct key_op);
     op->job = (struct compute_job){.run = run_key, .done = on_key_sent, .drop = discard_key};
     op->request = request;
     op->vmid = in->vmid;
     (void)atl_copy(op->key, sizeof op->key, in->key);
-    if (compute_hypervisor_call(qemu->hypervisor, &op->job, &error) != ATL_OK) {
+    if (compute_hypervisor_call(qemu->hypervisor, &op->job, err) != ATL_OK) {
         free(op);
-        atl_request_fail(request, &error, NULL);
+        return err->code;
     }
+    return ATL_OK;
 }

@@ -49,22 +49,22 @@ static void check_websocket(struct compute_console_module *module, struct atl_re
     atl_request_reply(request, &reply.base);
 }
 
-void compute_console_vm_websocket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_vm_websocket(struct compute_console_module *module, struct atl_request *request,
+                                  const Atoll__Qemu__V1__VncwebsocketRequest *in)
 {
-    const Atoll__Qemu__V1__VncwebsocketRequest *in = (const void *)input;
-    check_websocket(user, request, in->vmid, in->port, in->vncticket);
+    check_websocket(module, request, in->vmid, in->port, in->vncticket);
 }
 
-void compute_console_ct_websocket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_ct_websocket(struct compute_console_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__VncwebsocketRequest *in)
 {
-    const Atoll__Lxc__V1__VncwebsocketRequest *in = (const void *)input;
-    check_websocket(user, request, in->vmid, in->port, in->vncticket);
+    check_websocket(module, request, in->vmid, in->port, in->vncticket);
 }
 
-void compute_console_node_websocket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_node_websocket(struct compute_console_module *module, struct atl_request *request,
+                                    const Atoll__Node__V1__VncwebsocketRequest *in)
 {
-    const Atoll__Node__V1__VncwebsocketRequest *in = (const void *)input;
-    check_websocket(user, request, 0, in->port, in->vncticket);
+    check_websocket(module, request, 0, in->port, in->vncticket);
 }
 
 /* --- offers --- */
@@ -113,33 +113,30 @@ static void reply_offer(struct compute_console_module *module, struct atl_reques
         atl_request_reply(request, &offer.base);
 }
 
-void compute_console_attach(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_console_attach(struct compute_console_module *module, struct atl_request *request,
+                                     const Atoll__Console__V1__AttachRequest *in, struct atl_error *err)
 {
-    struct compute_console_module *module = user;
-    const Atoll__Console__V1__AttachRequest *in = (const void *)input;
     struct compute_console_ticket *ticket = find_own(module, in->vncticket, atl_task_owner(request));
-    struct atl_error error = {0};
     if (ticket == NULL || ticket->uses > 0) {
         refuse_ticket(request);
-        return;
+        return ATL_OK;
     }
     const char *const privilege[] = {ticket->work.vmid != 0 ? "VM.Console" : "Sys.Console", NULL};
-    if (atl_authorizer_require(module->compute->authorizer, atl_request_principal(request), ticket->path,
-                               privilege, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        reply_offer(module, request, ticket);
+    ATL_TRY(atl_authorizer_require(module->compute->authorizer, atl_request_principal(request), ticket->path,
+                                   privilege, err));
+    reply_offer(module, request, ticket);
+    return ATL_OK;
 }
 
-void compute_console_tunnel(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_tunnel(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Console__V1__TunnelRequest *in)
 {
-    const Atoll__Console__V1__TunnelRequest *in = (const void *)input;
-    struct compute_console_ticket *ticket = compute_console_find(user, in->ticket);
+    struct compute_console_ticket *ticket = compute_console_find(module, in->ticket);
     if (ticket == NULL || ticket->work.kind != ATOLL__CONSOLE__V1__WORK__KIND__SPICE ||
         ticket->uses >= SPICE_CHANNELS_MAX)
         refuse_ticket(request);
     else
-        reply_offer(user, request, ticket);
+        reply_offer(module, request, ticket);
 }
 
 /* --- POST /access/vncticket --- */
@@ -169,17 +166,16 @@ static void on_verified(const struct atl_reply *reply, void *request)
         refuse_ticket(request);
 }
 
-void compute_console_verify(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_console_verify(struct compute_console_module *module, struct atl_request *request,
+                            const Atoll__Access__V1__VncticketRequest *in)
 {
-    struct compute_console_module *module = user;
-    const Atoll__Access__V1__VncticketRequest *in = (const void *)input;
     char node[ATL_CONSOLE_NODE_MAX];
     if (atl_console_ticket_node(in->vncticket, node) && strcmp(node, module->compute->options.node) != 0 &&
         strcmp(atl_request_principal(request)->service, "compute-agent") != 0) {
         const struct atl_call_options options = {.node = atl_arena_strdup(atl_request_arena(request), node),
                                                  .deadline = ATL_CONSOLE_CONNECT_TIME};
-        (void)atl_bus_call(module->compute->bus, &atl_rpc_access_v1_ConsoleTickets_Vncticket, input, &options,
-                           on_verified, request);
+        (void)atl_bus_call(module->compute->bus, &atl_rpc_access_v1_ConsoleTickets_Vncticket, &in->base,
+                           &options, on_verified, request);
         return;
     }
     const struct compute_console_ticket *ticket = find_own(module, in->vncticket, in->authid);

@@ -8,6 +8,7 @@
 #include "atoll/lxc/v1/console.atl.h"
 #include "atoll/node/v1/console.atl.h"
 #include "atoll/qemu/v1/console.atl.h"
+#include "bus/handlers.h"
 #include "console/console.h"
 #include "ct/ct.h"
 #include "io/random.h"
@@ -338,23 +339,18 @@ void compute_console_start(struct compute_console_module *module, struct atl_req
 
 /* --- the module --- */
 
-static const struct atl_handler vm_handlers[] = {
-    {"Vncproxy", compute_console_vm_vnc},     {"Termproxy", compute_console_vm_term},
-    {"Spiceproxy", compute_console_vm_spice}, {"Vncwebsocket", compute_console_vm_websocket},
-    {"Sendkey", compute_console_sendkey},
-};
-static const struct atl_handler ct_handlers[] = {{"Termproxy", compute_console_ct_term},
-                                                 {"Vncproxy", compute_console_ct_vnc},
-                                                 {"Spiceproxy", compute_console_ct_spice},
-                                                 {"Vncwebsocket", compute_console_ct_websocket}};
-static const struct atl_handler node_handlers[] = {{"Termproxy", compute_console_node_term},
-                                                   {"Vncshell", compute_console_node_vnc},
-                                                   {"Spiceshell", compute_console_node_spice},
-                                                   {"Vncwebsocket", compute_console_node_websocket}};
-static const struct atl_handler ticket_handlers[] = {{"Vncticket", compute_console_verify}};
-static const struct atl_handler bus_handlers[] = {{"Attach", compute_console_attach},
-                                                  {"Tunnel", compute_console_tunnel},
-                                                  {"Enter", compute_console_ct_enter}};
+ATL_HANDLERS(qemu_v1_QemuConsole, struct compute_console_module, .Vncproxy = compute_console_vm_vnc,
+             .Termproxy = compute_console_vm_term, .Spiceproxy = compute_console_vm_spice,
+             .Vncwebsocket = compute_console_vm_websocket, .Sendkey_try = compute_console_sendkey);
+ATL_HANDLERS(lxc_v1_LxcConsole, struct compute_console_module, .Termproxy = compute_console_ct_term,
+             .Vncproxy = compute_console_ct_vnc, .Spiceproxy = compute_console_ct_spice,
+             .Vncwebsocket = compute_console_ct_websocket);
+ATL_HANDLERS(node_v1_NodeConsole, struct compute_console_module, .Termproxy = compute_console_node_term,
+             .Vncshell = compute_console_node_vnc, .Spiceshell = compute_console_node_spice,
+             .Vncwebsocket = compute_console_node_websocket);
+ATL_HANDLERS(access_v1_ConsoleTickets, struct compute_console_module, .Vncticket = compute_console_verify);
+ATL_HANDLERS(console_v1_Consoles, struct compute_console_module, .Attach_try = compute_console_attach,
+             .Tunnel = compute_console_tunnel, .Enter_try = compute_console_ct_enter);
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
@@ -362,12 +358,11 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     struct compute_console_module *module = atl_new0(struct compute_console_module);
     struct atl_bus *bus = compute->bus;
     module->compute = compute;
-    atl_bus_serve(bus, &atl_svc_qemu_v1_QemuConsole, vm_handlers, ATL_COUNT(vm_handlers), module);
-    atl_bus_serve(bus, &atl_svc_lxc_v1_LxcConsole, ct_handlers, ATL_COUNT(ct_handlers), module);
-    atl_bus_serve(bus, &atl_svc_node_v1_NodeConsole, node_handlers, ATL_COUNT(node_handlers), module);
-    atl_bus_serve(bus, &atl_svc_access_v1_ConsoleTickets, ticket_handlers, ATL_COUNT(ticket_handlers),
-                  module);
-    atl_bus_serve(bus, &atl_svc_console_v1_Consoles, bus_handlers, ATL_COUNT(bus_handlers), module);
+    ATL_SERVE(bus, qemu_v1_QemuConsole, module);
+    ATL_SERVE(bus, lxc_v1_LxcConsole, module);
+    ATL_SERVE(bus, node_v1_NodeConsole, module);
+    ATL_SERVE(bus, access_v1_ConsoleTickets, module);
+    ATL_SERVE(bus, console_v1_Consoles, module);
     compute_console_watch_sessions(module);
     *ret_self = module;
     return ATL_OK;

@@ -8,6 +8,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/store/v1/status.msg.h"
+#include "bus/handlers.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
@@ -530,28 +531,30 @@ static void repair_guest(uint32_t vmid, void *user)
     compute_ct_volumes_sweep(user, vmid);
 }
 
+static void migrate(struct compute_ct_module *module, struct atl_request *request,
+                    const Atoll__Lxc__V1__MigrateRequest *in)
+{
+    compute_ct_hooks.migrate(request, &in->base, module);
+}
+
+static void migrate_precondition(struct compute_ct_module *module, struct atl_request *request,
+                                 const Atoll__Lxc__V1__MigratePreconditionRequest *in)
+{
+    compute_ct_hooks.migrate_precondition(request, &in->base, module);
+}
+
+ATL_HANDLERS(lxc_v1_Lxc, struct compute_ct_module, .List_try = compute_ct_rpc_list,
+             .Create = compute_ct_rpc_create, .Delete_try = compute_ct_rpc_delete,
+             .GetConfig_try = compute_ct_rpc_get_config, .UpdateConfig = compute_ct_rpc_update_config,
+             .GetPending = compute_ct_rpc_get_pending, .GetStatus = compute_ct_rpc_get_status,
+             .Start = compute_ct_rpc_start, .Stop = compute_ct_rpc_stop, .Shutdown = compute_ct_rpc_shutdown,
+             .Reboot = compute_ct_rpc_reboot, .Suspend = compute_ct_rpc_suspend,
+             .Resume = compute_ct_rpc_resume, .Resize_try = compute_ct_rpc_resize, .Migrate = migrate,
+             .MigratePrecondition = migrate_precondition, .GetInterfaces_try = compute_ct_rpc_get_interfaces);
+
 static void serve_methods(struct compute_ct_module *module)
 {
-    const struct atl_handler handlers[] = {
-        {"List", compute_ct_rpc_list},
-        {"Create", compute_ct_rpc_create},
-        {"Delete", compute_ct_rpc_delete},
-        {"GetConfig", compute_ct_rpc_get_config},
-        {"UpdateConfig", compute_ct_rpc_update_config},
-        {"GetPending", compute_ct_rpc_get_pending},
-        {"GetStatus", compute_ct_rpc_get_status},
-        {"Start", compute_ct_rpc_start},
-        {"Stop", compute_ct_rpc_stop},
-        {"Shutdown", compute_ct_rpc_shutdown},
-        {"Reboot", compute_ct_rpc_reboot},
-        {"Suspend", compute_ct_rpc_suspend},
-        {"Resume", compute_ct_rpc_resume},
-        {"Resize", compute_ct_rpc_resize},
-        {"Migrate", compute_ct_hooks.migrate},
-        {"MigratePrecondition", compute_ct_hooks.migrate_precondition},
-        {"GetInterfaces", compute_ct_rpc_get_interfaces},
-    };
-    atl_bus_serve(module->compute->bus, &atl_svc_lxc_v1_Lxc, handlers, ATL_COUNT(handlers), module);
+    ATL_SERVE(module->compute->bus, lxc_v1_Lxc, module);
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)

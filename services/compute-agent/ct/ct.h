@@ -2,8 +2,11 @@
 #ifndef COMPUTE_CT_CT_H
 #define COMPUTE_CT_CT_H
 
+#include "atoll/guest/v1/snapshot.atl.h"
 #include "atoll/image/v1/work.pb-c.h"
 #include "atoll/lxc/v1/helper.pb-c.h"
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/lxc/v1/volumes.atl.h"
 #include "compute.h"
 #include "core/ct/doc.h"
 #include "core/ct/helper_spec.h"
@@ -75,21 +78,37 @@ void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_r
                                   uint32_t vmid);
 
 /* The methods. */
-void compute_ct_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_get_config(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_get_pending(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_get_status(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_get_interfaces(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_delete(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_start(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_stop(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_shutdown(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_reboot(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_suspend(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_resume(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_resize(struct atl_request *request, const ProtobufCMessage *input, void *user);
+enum atl_code compute_ct_rpc_list(struct compute_ct_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__ListRequest *in, struct atl_error *err);
+enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct atl_request *request,
+                                        const Atoll__Lxc__V1__GetConfigRequest *in, struct atl_error *err);
+void compute_ct_rpc_get_pending(struct compute_ct_module *module, struct atl_request *request,
+                                const Atoll__Lxc__V1__GetPendingRequest *in);
+void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_request *request,
+                               const Atoll__Lxc__V1__GetStatusRequest *in);
+enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, struct atl_request *request,
+                                            const Atoll__Lxc__V1__GetInterfacesRequest *in,
+                                            struct atl_error *err);
+void compute_ct_rpc_create(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__CreateRequest *in);
+enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Lxc__V1__DeleteRequest *in, struct atl_error *err);
+void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__UpdateConfigRequest *in);
+void compute_ct_rpc_start(struct compute_ct_module *module, struct atl_request *request,
+                          const Atoll__Lxc__V1__StartRequest *in);
+void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *request,
+                         const Atoll__Lxc__V1__StopRequest *in);
+void compute_ct_rpc_shutdown(struct compute_ct_module *module, struct atl_request *request,
+                             const Atoll__Lxc__V1__ShutdownRequest *in);
+void compute_ct_rpc_reboot(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__RebootRequest *in);
+void compute_ct_rpc_suspend(struct compute_ct_module *module, struct atl_request *request,
+                            const Atoll__Lxc__V1__SuspendRequest *in);
+void compute_ct_rpc_resume(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__ResumeRequest *in);
+enum atl_code compute_ct_rpc_resize(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Lxc__V1__ResizeRequest *in, struct atl_error *err);
 
 /* Returns a task specification with the fields that all tasks need, in the arena. */
 Atoll__Lxc__V1__TaskSpec *compute_ct_task_spec_new(const struct compute_ct_module *module, uint32_t vmid,
@@ -122,15 +141,27 @@ void compute_ct_volumes_sweep(struct compute_ct_module *module, uint32_t vmid);
 /* Refuses a start while a task that replaces volumes is on its way to lock the file. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *module,
                                                            uint32_t vmid, struct atl_error *err);
-void compute_ct_rpc_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_create_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_get_snapshot_config(struct atl_request *request, const ProtobufCMessage *input,
-                                        void *user);
-void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_delete_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_roll_back(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_feature(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user);
+enum atl_code compute_ct_rpc_list_snapshots(struct compute_ct_module *module, struct atl_request *request,
+                                            const Atoll__Guest__V1__ListSnapshotsRequest *in,
+                                            struct atl_error *err);
+enum atl_code compute_ct_rpc_create_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                             const Atoll__Lxc__V1__CreateSnapshotRequest *in,
+                                             struct atl_error *err);
+enum atl_code compute_ct_rpc_get_snapshot_config(struct compute_ct_module *module,
+                                                 struct atl_request *request,
+                                                 const Atoll__Guest__V1__SnapshotRef *in,
+                                                 struct atl_error *err);
+enum atl_code compute_ct_rpc_update_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                             const Atoll__Guest__V1__UpdateSnapshotRequest *in,
+                                             struct atl_error *err);
+void compute_ct_rpc_delete_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Guest__V1__DeleteSnapshotRequest *in);
+enum atl_code compute_ct_rpc_roll_back(struct compute_ct_module *module, struct atl_request *request,
+                                       const Atoll__Guest__V1__RollbackRequest *in, struct atl_error *err);
+enum atl_code compute_ct_rpc_feature(struct compute_ct_module *module, struct atl_request *request,
+                                     const Atoll__Guest__V1__FeatureRequest *in, struct atl_error *err);
+enum atl_code compute_ct_rpc_clone(struct compute_ct_module *module, struct atl_request *request,
+                                   const Atoll__Lxc__V1__CloneRequest *in, struct atl_error *err);
 
 /* Checks a lock that a user sets. lock may be NULL. Errors: ATL_E_DENIED; ATL_E_INVALID only tasks set it. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_lock_permission(struct compute_ct_module *module,

@@ -89,10 +89,9 @@ static bool forward_to_ha(const struct compute_ct_module *module, struct atl_req
         &(const struct compute_ha_request){.kind = &compute_ct_kind, .vmid = vmid, .verb = verb});
 }
 
-void compute_ct_rpc_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_start(struct compute_ct_module *module, struct atl_request *request,
+                          const Atoll__Lxc__V1__StartRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__StartRequest *in = (const Atoll__Lxc__V1__StartRequest *)input;
     struct compute_ct_doc doc;
     bool skiplock = in->has_skiplock && in->skiplock;
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
@@ -104,10 +103,9 @@ void compute_ct_rpc_start(struct atl_request *request, const ProtobufCMessage *i
     compute_ct_prepare_start(module, request, &doc, in->vmid, in->debug);
 }
 
-void compute_ct_rpc_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *request,
+                         const Atoll__Lxc__V1__StopRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__StopRequest *in = (const Atoll__Lxc__V1__StopRequest *)input;
     struct compute_ct_doc doc;
     if (forward_to_ha(module, request, in->vmid, "stop") ||
         !require_unlocked(module, request, in->vmid, in->has_skiplock && in->skiplock, &doc) ||
@@ -129,10 +127,9 @@ void compute_ct_rpc_stop(struct atl_request *request, const ProtobufCMessage *in
     compute_ct_start_task(module, request, "vzstop", spec);
 }
 
-void compute_ct_rpc_shutdown(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_shutdown(struct compute_ct_module *module, struct atl_request *request,
+                             const Atoll__Lxc__V1__ShutdownRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__ShutdownRequest *in = (const Atoll__Lxc__V1__ShutdownRequest *)input;
     const struct compute_ha_request params = {.kind = &compute_ct_kind,
                                               .vmid = in->vmid,
                                               .verb = "shutdown",
@@ -148,10 +145,9 @@ void compute_ct_rpc_shutdown(struct atl_request *request, const ProtobufCMessage
     compute_ct_start_task(module, request, "vzshutdown", spec);
 }
 
-void compute_ct_rpc_reboot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_reboot(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__RebootRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__RebootRequest *in = (const Atoll__Lxc__V1__RebootRequest *)input;
     if (!require_running(module, request, in->vmid))
         return;
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
@@ -160,52 +156,43 @@ void compute_ct_rpc_reboot(struct atl_request *request, const ProtobufCMessage *
     compute_ct_start_task(module, request, "vzreboot", spec);
 }
 
-void compute_ct_rpc_suspend(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_suspend(struct compute_ct_module *module, struct atl_request *request,
+                            const Atoll__Lxc__V1__SuspendRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__SuspendRequest *in = (const Atoll__Lxc__V1__SuspendRequest *)input;
     if (!require_running(module, request, in->vmid))
         return;
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     compute_ct_start_task(module, request, "vzsuspend", spec);
 }
 
-void compute_ct_rpc_resume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_resume(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__ResumeRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__ResumeRequest *in = (const Atoll__Lxc__V1__ResumeRequest *)input;
     if (!require_running(module, request, in->vmid))
         return;
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     compute_ct_start_task(module, request, "vzresume", spec);
 }
 
-void compute_ct_rpc_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Lxc__V1__DeleteRequest *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__DeleteRequest *in = (const Atoll__Lxc__V1__DeleteRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    enum atl_code code = compute_ct_load_doc(module, in->vmid, arena, &doc, &error);
-    const char *lock = code == ATL_OK ? compute_ct_doc_lock(&doc) : NULL;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
+    const char *lock = compute_ct_doc_lock(&doc);
     bool force = in->has_force && in->force;
     bool forget = false;
-    if (code == ATL_OK)
-        code = compute_ha_check_removal(module->compute, &compute_ct_kind, in->vmid,
-                                        in->has_purge && in->purge, &forget, &error);
-    if (code == ATL_OK && doc.now->config->has_protection && doc.now->config->protection)
-        code = atl_fail_for(&error, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                            "can't remove CT %" PRIu32 " - protection mode enabled", in->vmid);
-    if (code == ATL_OK && !compute_guest_lock_is(lock, "destroyed"))
-        code = compute_guest_check_unlocked(&compute_ct_kind, lock, &error);
-    if (code == ATL_OK && !force && compute_ct_refresh_guest(module, in->vmid) != NULL)
-        code = atl_fail_for(&error, ATL_REASON_CT_RUNS, NULL,
-                            "unable to destroy CT %" PRIu32 " - container is running", in->vmid);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_ha_check_removal(module->compute, &compute_ct_kind, in->vmid, in->has_purge && in->purge,
+                                     &forget, err));
+    if (doc.now->config->has_protection && doc.now->config->protection)
+        ATL_TRY(atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+                             "can't remove CT %" PRIu32 " - protection mode enabled", in->vmid));
+    if (!compute_guest_lock_is(lock, "destroyed"))
+        ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
+    if (!force && compute_ct_refresh_guest(module, in->vmid) != NULL)
+        ATL_TRY(atl_fail_for(err, ATL_REASON_CT_RUNS, NULL,
+                             "unable to destroy CT %" PRIu32 " - container is running", in->vmid));
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     Atoll__Lxc__V1__DeleteRequest copy = *in;
     copy.has_purge = copy.purge = forget;
@@ -213,34 +200,32 @@ void compute_ct_rpc_delete(struct atl_request *request, const ProtobufCMessage *
     pb_lxc_task_spec_set_purge_jobs(spec, in->purge);
     pb_lxc_task_spec_set_force(spec, force);
     compute_ct_start_task(module, request, "vzdestroy", spec);
+    return ATL_OK;
 }
 
-void compute_ct_rpc_resize(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_resize(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Lxc__V1__ResizeRequest *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__ResizeRequest *in = (const Atoll__Lxc__V1__ResizeRequest *)input;
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
     if (!require_unlocked(module, request, in->vmid, false, &doc))
-        return;
-    enum atl_code code = atl_digest_check(doc.digest, in->digest, &error);
+        return ATL_OK;
+    enum atl_code code = atl_digest_check(doc.digest, in->digest, err);
     const char *disk = atl_message_text(&atl_msg_lxc_v1_Config, &doc.now->config->base, in->disk,
                                         atl_request_arena(request));
     if (disk == NULL && code == ATL_OK)
-        code = atl_fail(&error, ATL_E_INVALID, "disk", "the container has no %s", in->disk);
+        code = atl_fail(err, ATL_E_INVALID, "disk", "the container has no %s", in->disk);
     if (code == ATL_OK && disk != NULL) {
         const char *volume = atl_arena_strndup(atl_request_arena(request), disk, strcspn(disk, ","));
         code = compute_check_needs(
             module->compute, request,
             compute_volume_needs(&compute_ct_kind, in->vmid, "disk", volume, atl_request_arena(request)),
-            &error);
+            err);
     }
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    if (code != ATL_OK)
+        return code;
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     Atoll__Lxc__V1__ResizeRequest copy = *in;
     spec->resize = &copy;
     compute_ct_start_task(module, request, "vzresize", spec);
+    return ATL_OK;
 }

@@ -83,19 +83,15 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
     return check_permissions(op, &source, err);
 }
 
-void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_clone(struct compute_ct_module *module, struct atl_request *request,
+                                   const Atoll__Lxc__V1__CloneRequest *in, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct clone_op *op = atl_arena_new(arena, struct clone_op);
-    *op = (struct clone_op){
-        .module = user, .request = request, .in = *(const Atoll__Lxc__V1__CloneRequest *)input};
+    *op = (struct clone_op){.module = module, .request = request, .in = *in};
     if (op->in.snapname != NULL && strcmp(op->in.snapname, "current") == 0)
         op->in.snapname = NULL;
-    if (check_request(op, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_request(op, err));
     const struct atl_file *file = compute_guest_file(op->module->compute, &compute_ct_kind, op->in.vmid);
     op->spec = compute_ct_task_spec_new(op->module, op->in.newid, arena);
     op->spec->clone = &op->in;
@@ -106,4 +102,5 @@ void compute_ct_rpc_clone(struct atl_request *request, const ProtobufCMessage *i
     list.vmid = op->in.newid;
     (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
                        &options, on_volume_list, op);
+    return ATL_OK;
 }

@@ -390,11 +390,11 @@ void compute_ct_create_new(struct compute_ct_module *module, struct atl_request 
         fail_request(create_op);
 }
 
-void compute_ct_rpc_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_create(struct compute_ct_module *module, struct atl_request *request,
+                           const Atoll__Lxc__V1__CreateRequest *in)
 {
-    const Atoll__Lxc__V1__CreateRequest *in = (const Atoll__Lxc__V1__CreateRequest *)input;
     if (in->restore)
-        compute_ct_hooks.start_restore(user, request, in);
+        compute_ct_hooks.start_restore(module, request, in);
     else
-        compute_ct_create_new(user, request, in, NULL);
+        compute_ct_create_new(module, request, in, NULL);
 }

@@ -9,42 +9,36 @@
 #include "core/ct/slots.h"
 #include "ct/ct.h"
 
-void compute_ct_rpc_list_snapshots(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_list_snapshots(struct compute_ct_module *module, struct atl_request *request,
+                                            const Atoll__Guest__V1__ListSnapshotsRequest *in,
+                                            struct atl_error *err)
 {
-    const Atoll__Guest__V1__ListSnapshotsRequest *in = (const void *)input;
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(user, in->vmid, atl_request_arena(request), &doc, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
     const struct compute_snapshots file = compute_ct_snapshots(&doc);
-    bool running = compute_ct_refresh_guest(user, in->vmid) != NULL;
-    atl_request_reply(request, &compute_snapshots_list(&file, running, doc.digest)->base);
+    bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
+    return atl_request_reply(request, &compute_snapshots_list(&file, running, doc.digest)->base);
 }
 
-void compute_ct_rpc_get_snapshot_config(struct atl_request *request, const ProtobufCMessage *input,
-                                        void *user)
+enum atl_code compute_ct_rpc_get_snapshot_config(struct compute_ct_module *module,
+                                                 struct atl_request *request,
+                                                 const Atoll__Guest__V1__SnapshotRef *in,
+                                                 struct atl_error *err)
 {
-    const Atoll__Guest__V1__SnapshotRef *in = (const void *)input;
     Atoll__Lxc__V1__GetConfigRequest config = pb_lxc_get_config_request();
     config.node = in->node;
     config.vmid = in->vmid;
     config.snapshot = in->snapname;
-    compute_ct_rpc_get_config(request, &config.base, user); /* answers before it returns */
+    return compute_ct_rpc_get_config(module, request, &config, err); /* answers before it returns */
 }
 
-void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_update_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                             const Atoll__Guest__V1__UpdateSnapshotRequest *in,
+                                             struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Guest__V1__UpdateSnapshotRequest *in = (const void *)input;
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, &error) != ATL_OK ||
-        compute_ct_check_has_snapshot(&doc, in->snapname, false, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
+    ATL_TRY(compute_ct_check_has_snapshot(&doc, in->snapname, false, err));
     if (in->description != NULL)
         compute_ct_doc_section(&doc, in->snapname)->config->description =
             in->description[0] != '\0' ? in->description : NULL;
@@ -52,22 +46,21 @@ void compute_ct_rpc_update_snapshot(struct atl_request *request, const ProtobufC
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_ct_doc_write(&doc, &text);
     compute_guest_write_and_reply(module->compute, request, file, &text);
+    return ATL_OK;
 }
 
-void compute_ct_rpc_create_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_create_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                             const Atoll__Lxc__V1__CreateSnapshotRequest *in,
+                                             struct atl_error *err)
 {
-    const Atoll__Lxc__V1__CreateSnapshotRequest *in = (const void *)input;
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(user, in->vmid, atl_request_arena(request), &doc, &error) != ATL_OK ||
-        compute_ct_check_snapshot(&doc, in->vmid, in->snapname, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(user, in->vmid, atl_request_arena(request));
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
+    ATL_TRY(compute_ct_check_snapshot(&doc, in->vmid, in->snapname, err));
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->snapname = in->snapname;
     spec->description = in->description;
-    compute_ct_start_task(user, request, "vzsnapshot", spec);
+    compute_ct_start_task(module, request, "vzsnapshot", spec);
+    return ATL_OK;
 }
 
 /*
@@ -90,14 +83,14 @@ static Atoll__Lxc__V1__TaskSpec *require_snapshot(struct compute_ct_module *modu
     return spec;
 }
 
-void compute_ct_rpc_delete_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_delete_snapshot(struct compute_ct_module *module, struct atl_request *request,
+                                    const Atoll__Guest__V1__DeleteSnapshotRequest *in)
 {
-    const Atoll__Guest__V1__DeleteSnapshotRequest *in = (const void *)input;
-    Atoll__Lxc__V1__TaskSpec *spec = require_snapshot(user, request, in->vmid, in->snapname, false);
+    Atoll__Lxc__V1__TaskSpec *spec = require_snapshot(module, request, in->vmid, in->snapname, false);
     if (spec == NULL)
         return;
     pb_lxc_task_spec_set_force(spec, in->force);
-    compute_ct_start_task(user, request, "vzdelsnapshot", spec);
+    compute_ct_start_task(module, request, "vzdelsnapshot", spec);
 }
 
 static enum atl_code check_rollback(const struct compute_ct_module *module, struct atl_request *request,
@@ -117,19 +110,16 @@ static enum atl_code check_rollback(const struct compute_ct_module *module, stru
     return compute_check_settings(module->compute, request, &difference, err);
 }
 
-void compute_ct_rpc_roll_back(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_roll_back(struct compute_ct_module *module, struct atl_request *request,
+                                       const Atoll__Guest__V1__RollbackRequest *in, struct atl_error *err)
 {
-    const Atoll__Guest__V1__RollbackRequest *in = (const void *)input;
-    Atoll__Lxc__V1__TaskSpec *spec = require_snapshot(user, request, in->vmid, in->snapname, true);
+    Atoll__Lxc__V1__TaskSpec *spec = require_snapshot(module, request, in->vmid, in->snapname, true);
     if (spec == NULL)
-        return;
-    struct atl_error error = {0};
-    if (check_rollback(user, request, in, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+        return ATL_OK;
+    ATL_TRY(check_rollback(module, request, in, err));
     pb_lxc_task_spec_set_restart(spec, in->start);
-    compute_ct_start_task(user, request, "vzrollback", spec);
+    compute_ct_start_task(module, request, "vzrollback", spec);
+    return ATL_OK;
 }
 
 /* --- feature --- */
@@ -170,25 +160,19 @@ static void check_next_volume(struct feature_op *op)
                        on_volume_reply, op);
 }
 
-void compute_ct_rpc_feature(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_feature(struct compute_ct_module *module, struct atl_request *request,
+                                     const Atoll__Guest__V1__FeatureRequest *in, struct atl_error *err)
 {
-    const Atoll__Guest__V1__FeatureRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(user, in->vmid, arena, &doc, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
     const struct compute_snapshots file = compute_ct_snapshots(&doc);
-    if (in->snapname != NULL && compute_snapshots_require(&file, in->snapname, true, &error) == NULL) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    if (in->snapname != NULL && compute_snapshots_require(&file, in->snapname, true, err) == NULL)
+        return err->code;
     const Atoll__Lxc__V1__File *section =
         in->snapname != NULL ? compute_ct_doc_section(&doc, in->snapname) : doc.now;
     struct feature_op *op = atl_arena_new(arena, struct feature_op);
-    *op = (struct feature_op){.module = user,
+    *op = (struct feature_op){.module = module,
                               .request = request,
                               .slot = compute_ct_slots_mounted(section->config, arena),
                               .needs_snapshots = strcmp(in->feature, "snapshot") == 0,
@@ -196,4 +180,5 @@ void compute_ct_rpc_feature(struct atl_request *request, const ProtobufCMessage 
     /* A linked clone on a directory storage is a qcow2 image, which a container cannot mount. */
     op->reply.supported = strcmp(in->feature, "clone") != 0 && compute_ct_slot_volume(&doc, "rootfs") != NULL;
     check_next_volume(op);
+    return ATL_OK;
 }

@@ -85,10 +85,9 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
     return row;
 }
 
-void compute_ct_rpc_get_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_request *request,
+                               const Atoll__Lxc__V1__GetStatusRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__GetStatusRequest *in = (const Atoll__Lxc__V1__GetStatusRequest *)input;
     struct compute_ct_doc doc;
     if (!read_doc(module, request, in->vmid, &doc))
         return;
@@ -152,19 +151,16 @@ static bool may_see(struct atl_subject *subject, uint32_t vmid, atl_privs audit)
 }
 
 /* `code: true`: lists only the guests on which the user has VM.Audit. */
-void compute_ct_rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_list(struct compute_ct_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__ListRequest *in, struct atl_error *err)
 {
-    (void)input;
-    struct compute_ct_module *module = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_principal *principal = atl_request_principal(request);
     struct atl_subject subject;
-    struct atl_error error = {0};
     if (principal->user != NULL &&
-        atl_authorizer_subject(module->compute->authorizer, principal, &subject, &error) != ATL_OK) {
-        fail_request(request, &error);
-        return;
-    }
+        atl_authorizer_subject(module->compute->authorizer, principal, &subject, err) != ATL_OK)
+        return err->code;
     size_t count = compute_guest_info_count(module->infos);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
     Atoll__Lxc__V1__ListReply reply = pb_lxc_list_reply();
@@ -177,7 +173,7 @@ void compute_ct_rpc_list(struct atl_request *request, const ProtobufCMessage *in
             reply.entry[reply.n_entry++] =
                 build_summary(build_status(module, info, true, arena, &status), arena);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- configuration --- */
@@ -203,25 +199,20 @@ static char *raw_json(const struct compute_ct_doc *doc, struct atl_arena *arena)
     return copy;
 }
 
-void compute_ct_rpc_get_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct atl_request *request,
+                                        const Atoll__Lxc__V1__GetConfigRequest *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__GetConfigRequest *in = (const Atoll__Lxc__V1__GetConfigRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
     if (!read_doc(module, request, in->vmid, &doc))
-        return;
+        return ATL_OK;
     Atoll__Lxc__V1__GetConfigReply reply = pb_lxc_get_config_reply();
     Atoll__Lxc__V1__File *file = doc.now;
     if (in->snapshot != NULL && strcmp(in->snapshot, "current") != 0) {
         file = compute_ct_doc_section(&doc, in->snapshot);
-        if (file == NULL) {
-            (void)atl_fail(&error, ATL_E_ABSENT, "snapshot", "snapshot '%s' does not exist", in->snapshot);
-            fail_request(request, &error);
-            return;
-        }
+        if (file == NULL)
+            return atl_fail(err, ATL_E_ABSENT, "snapshot", "snapshot '%s' does not exist", in->snapshot);
         reply.config = file->config;
         for (size_t i = 0; i < doc.count; i++) /* for its raw lines */
             if (doc.sections[i].message == &file->base)
@@ -236,13 +227,12 @@ void compute_ct_rpc_get_config(struct atl_request *request, const ProtobufCMessa
     reply.state = file->state;
     reply.digest = doc.digest;
     reply.lxc = raw_json(&doc, arena);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-void compute_ct_rpc_get_pending(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_get_pending(struct compute_ct_module *module, struct atl_request *request,
+                                const Atoll__Lxc__V1__GetPendingRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__GetPendingRequest *in = (const Atoll__Lxc__V1__GetPendingRequest *)input;
     struct compute_ct_doc doc;
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
     if (!read_doc(module, request, in->vmid, &doc))
@@ -252,23 +242,18 @@ void compute_ct_rpc_get_pending(struct atl_request *request, const ProtobufCMess
     atl_request_reply(request, &reply.base);
 }
 
-void compute_ct_rpc_get_interfaces(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, struct atl_request *request,
+                                            const Atoll__Lxc__V1__GetInterfacesRequest *in,
+                                            struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__GetInterfacesRequest *in = (const Atoll__Lxc__V1__GetInterfacesRequest *)input;
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
     if (!read_doc(module, request, in->vmid, &doc))
-        return;
+        return ATL_OK;
     Atoll__Lxc__V1__GetInterfacesReply reply = pb_lxc_get_interfaces_reply();
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, in->vmid);
-    enum atl_code code = ATL_OK;
     if (guest == NULL)
-        code = atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", in->vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", in->vmid);
     else
-        code = module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, &error);
-    if (code == ATL_OK)
-        atl_request_reply(request, &reply.base);
-    else
-        fail_request(request, &error);
+        ATL_TRY(module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, err));
+    return atl_request_reply(request, &reply.base);
 }

@@ -404,13 +404,12 @@ static void on_hookscript_found(void *user)
     next_volume(user);
 }
 
-void compute_ct_rpc_update_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__UpdateConfigRequest *in)
 {
-    struct compute_ct_module *module = user;
     struct atl_arena *arena = atl_request_arena(request);
     struct update_op *update_op = atl_arena_new(arena, struct update_op);
-    *update_op = (struct update_op){
-        .module = module, .request = request, .in = (const Atoll__Lxc__V1__UpdateConfigRequest *)input};
+    *update_op = (struct update_op){.module = module, .request = request, .in = in};
     struct atl_error *err = &update_op->error;
     enum atl_code code = compute_ct_load_doc(module, update_op->in->vmid, arena, &update_op->doc, err);
     const Atoll__Lxc__V1__Config *set = update_op->in->config;

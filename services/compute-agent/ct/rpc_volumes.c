@@ -4,6 +4,7 @@
 
 #include "atoll/lxc/v1/volumes.atl.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
 #include "guest/index.h"
@@ -76,19 +77,15 @@ void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_r
     atl_request_reply(request, &reply.base);
 }
 
-static void rpc_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_template(struct compute_ct_module *module, struct atl_request *request,
+                                  const Atoll__Lxc__V1__ContainerRef *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__ContainerRef *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
-    if (compute_ct_load_doc(module, in->vmid, arena, &doc, &error) != ATL_OK ||
-        compute_ct_check_template(&doc, in->vmid, running, &error) != ATL_OK ||
-        start_and_wait(module, &(struct compute_ct_wait){.request = request}, "vztemplate", in->vmid,
-                       &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
+    ATL_TRY(compute_ct_check_template(&doc, in->vmid, running, err));
+    return start_and_wait(module, &(struct compute_ct_wait){.request = request}, "vztemplate", in->vmid, err);
 }
 
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)
@@ -147,31 +144,27 @@ static enum atl_code check_move(struct compute_ct_module *module, struct atl_req
                                  compute_ct_refresh_guest(module, in->vmid) != NULL, err);
 }
 
-static void rpc_move_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_move_volume(struct compute_ct_module *module, struct atl_request *request,
+                                     const Atoll__Lxc__V1__MoveVolumeRequest *params, struct atl_error *err)
 {
-    Atoll__Lxc__V1__MoveVolumeRequest in = *(const Atoll__Lxc__V1__MoveVolumeRequest *)input;
-    struct atl_error error = {0};
-    if (check_move(user, request, &in, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(user, in.vmid, atl_request_arena(request));
+    Atoll__Lxc__V1__MoveVolumeRequest in = *params;
+    ATL_TRY(check_move(module, request, &in, err));
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in.vmid, atl_request_arena(request));
     spec->move_volume = &in;
-    compute_ct_start_task(user, request, "move_volume", spec);
+    compute_ct_start_task(module, request, "move_volume", spec);
+    return ATL_OK;
 }
 
 /* --- repair --- */
 
-static void rpc_repair(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_repair(struct compute_ct_module *module, struct atl_request *request,
+                                const Atoll__Lxc__V1__ContainerRef *in, struct atl_error *err)
 {
-    const Atoll__Lxc__V1__ContainerRef *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(user, in->vmid, arena, &doc, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        compute_ct_start_task(user, request, "vzrepair", compute_ct_task_spec_new(user, in->vmid, arena));
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
+    compute_ct_start_task(module, request, "vzrepair", compute_ct_task_spec_new(module, in->vmid, arena));
+    return ATL_OK;
 }
 
 static bool has_journal(const struct compute_ct_module *module, uint32_t vmid)
@@ -211,23 +204,17 @@ void compute_ct_volumes_sweep(struct compute_ct_module *module, uint32_t vmid)
         start_repair(module, vmid);
 }
 
+ATL_HANDLERS(lxc_v1_LxcVolumes, struct compute_ct_module, .ListSnapshots_try = compute_ct_rpc_list_snapshots,
+             .CreateSnapshot_try = compute_ct_rpc_create_snapshot,
+             .SnapshotIndex_any = compute_guest_rpc_snapshot_index,
+             .GetSnapshotConfig_try = compute_ct_rpc_get_snapshot_config,
+             .UpdateSnapshot_try = compute_ct_rpc_update_snapshot,
+             .DeleteSnapshot = compute_ct_rpc_delete_snapshot, .Rollback_try = compute_ct_rpc_roll_back,
+             .GetFeature_try = compute_ct_rpc_feature, .Clone_try = compute_ct_rpc_clone,
+             .Template_try = rpc_template, .MoveVolume_try = rpc_move_volume, .Repair_try = rpc_repair,
+             .Index_any = compute_guest_rpc_index, .StatusIndex_any = compute_guest_rpc_index);
+
 void compute_ct_volumes_serve(struct compute_ct_module *module)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListSnapshots", compute_ct_rpc_list_snapshots},
-        {"CreateSnapshot", compute_ct_rpc_create_snapshot},
-        {"SnapshotIndex", compute_guest_rpc_snapshot_index},
-        {"GetSnapshotConfig", compute_ct_rpc_get_snapshot_config},
-        {"UpdateSnapshot", compute_ct_rpc_update_snapshot},
-        {"DeleteSnapshot", compute_ct_rpc_delete_snapshot},
-        {"Rollback", compute_ct_rpc_roll_back},
-        {"GetFeature", compute_ct_rpc_feature},
-        {"Clone", compute_ct_rpc_clone},
-        {"Template", rpc_template},
-        {"MoveVolume", rpc_move_volume},
-        {"Repair", rpc_repair},
-        {"Index", compute_guest_rpc_index},
-        {"StatusIndex", compute_guest_rpc_index},
-    };
-    atl_bus_serve(module->compute->bus, &atl_svc_lxc_v1_LxcVolumes, handlers, ATL_COUNT(handlers), module);
+    ATL_SERVE(module->compute->bus, lxc_v1_LxcVolumes, module);
 }

@@ -4,6 +4,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/volumes.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "disks/rpc.h"
 #include "guest/create.h"
 #include "guest/ha.h"
@@ -122,10 +123,10 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
     compute_guest_create(&options, &text);
 }
 
-static void rpc_clone(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_clone(struct compute_vm_module *qemu, struct atl_request *request,
+                      const Atoll__Qemu__V1__CloneRequest *in)
 {
-    const Atoll__Qemu__V1__CloneRequest *in = (const void *)input;
-    struct compute_vm_start start = {.qemu = user, .request = request, .vmid = in->vmid};
+    struct compute_vm_start start = {.qemu = qemu, .request = request, .vmid = in->vmid};
     /* The task waits for another clone that has locked the running source. */
     bool may_start = compute_vm_prepare_operation(&start, "") ||
                      (start.spec != NULL && compute_guest_lock_is(start.file.main->state->lock, "clone") &&
@@ -138,11 +139,11 @@ static void rpc_clone(struct atl_request *request, const ProtobufCMessage *input
 
 /* --- template, move, unlink, hibernate --- */
 
-static void rpc_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_template(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Qemu__V1__TemplateRequest *in)
 {
-    const Atoll__Qemu__V1__TemplateRequest *in = (const void *)input;
     struct compute_vm_start start = {
-        .qemu = user, .request = request, .type = "qmtemplate", .vmid = in->vmid};
+        .qemu = qemu, .request = request, .type = "qmtemplate", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "")) {
         const struct compute_snapshots snapshots = compute_file_snapshots(&start.file);
         start.spec->disk = in->disk;
@@ -172,10 +173,10 @@ static bool check_move(struct compute_vm_start *start, const Atoll__Qemu__V1__Mo
                                                               in->target_vmid, &start->error) != NULL;
 }
 
-static void rpc_move_disk(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_move_disk(struct compute_vm_module *qemu, struct atl_request *request,
+                          const Atoll__Qemu__V1__MoveDiskRequest *in)
 {
-    const Atoll__Qemu__V1__MoveDiskRequest *in = (const void *)input;
-    struct compute_vm_start start = {.qemu = user, .request = request, .type = "qmmove", .vmid = in->vmid};
+    struct compute_vm_start start = {.qemu = qemu, .request = request, .type = "qmmove", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "") && check_move(&start, in)) {
         Atoll__Qemu__V1__Operation *move = start.spec->operation;
         start.spec->disk = in->disk;
@@ -191,26 +192,24 @@ static void rpc_move_disk(struct atl_request *request, const ProtobufCMessage *i
     compute_vm_start_operation(&start);
 }
 
-static void rpc_unlink(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_unlink(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__UnlinkRequest *in, struct atl_error *err)
 {
-    const Atoll__Qemu__V1__UnlinkRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     for (const char *at = in->idlist + strspn(in->idlist, ",; "); *at != '\0'; at += strspn(at, ",; ")) {
         const char *name = atl_arena_strndup(arena, at, strcspn(at, ",; "));
         at += strlen(name);
         if (compute_is_disk_name(name))
             continue;
-        (void)atl_fail(&error, ATL_E_INVALID, "idlist", "'%s' is not a disk", name);
-        atl_request_fail(request, &error, NULL);
-        return;
+        return atl_fail(err, ATL_E_INVALID, "idlist", "'%s' is not a disk", name);
     }
     Atoll__Qemu__V1__UpdateConfigRequest *update = pb_qemu_update_config_request_new(arena);
     update->node = in->node;
     update->vmid = in->vmid;
     update->delete_ = in->idlist;
     pb_qemu_update_config_request_set_force(update, in->force);
-    compute_vm_update(request, &update->base, user);
+    compute_vm_update(qemu, request, update);
+    return ATL_OK;
 }
 
 void compute_vm_hibernate(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -229,11 +228,10 @@ void compute_vm_hibernate(struct atl_request *request, const ProtobufCMessage *i
     compute_vm_start_operation(&start);
 }
 
+ATL_HANDLERS(qemu_v1_Disks, struct compute_vm_module, .Clone = rpc_clone, .Template = rpc_template,
+             .MoveDisk = rpc_move_disk, .Unlink_try = rpc_unlink);
+
 void compute_vm_disks_serve(struct compute_vm_module *qemu)
 {
-    static const struct atl_handler handlers[] = {{"Clone", rpc_clone},
-                                                  {"Template", rpc_template},
-                                                  {"MoveDisk", rpc_move_disk},
-                                                  {"Unlink", rpc_unlink}};
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Disks, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Disks, qemu);
 }

@@ -3,25 +3,22 @@
 
 #include "atoll/qemu/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "disks/rpc.h"
 #include "guest/index.h"
 #include "pure/volid.h"
 
-static void rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_list(struct compute_vm_module *qemu, struct atl_request *request,
+                              const Atoll__Guest__V1__ListSnapshotsRequest *in, struct atl_error *err)
 {
-    const Atoll__Guest__V1__ListSnapshotsRequest *in = (const void *)input;
     struct compute_file file;
     const struct atl_file *text = NULL;
-    struct atl_error error = {0};
     char digest[ATL_DIGEST_SIZE];
-    if (compute_vm_load_config(user, in->vmid, atl_request_arena(request), &file, &text, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, atl_request_arena(request), &file, &text, err));
     const struct compute_snapshots snapshots = compute_file_snapshots(&file);
     atl_digest(text->bytes, text->size, digest);
-    bool running = compute_vm_state(user, in->vmid) != COMPUTE_STOPPED;
-    atl_request_reply(request, &compute_snapshots_list(&snapshots, running, digest)->base);
+    bool running = compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED;
+    return atl_request_reply(request, &compute_snapshots_list(&snapshots, running, digest)->base);
 }
 
 static Atoll__Qemu__V1__File *load_settings(struct compute_vm_module *qemu, struct atl_request *request,
@@ -37,10 +34,10 @@ static Atoll__Qemu__V1__File *load_settings(struct compute_vm_module *qemu, stru
     return settings;
 }
 
-static void rpc_get_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_get_config(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Guest__V1__SnapshotRef *in)
 {
-    const Atoll__Guest__V1__SnapshotRef *in = (const void *)input;
-    const Atoll__Qemu__V1__File *settings = load_settings(user, request, in->vmid, in->snapname);
+    const Atoll__Qemu__V1__File *settings = load_settings(qemu, request, in->vmid, in->snapname);
     if (settings == NULL)
         return;
     Atoll__Qemu__V1__SnapshotConfig reply = pb_qemu_snapshot_config();
@@ -51,53 +48,50 @@ static void rpc_get_config(struct atl_request *request, const ProtobufCMessage *
     atl_request_reply(request, &reply.base);
 }
 
-static void rpc_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_update(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Guest__V1__UpdateSnapshotRequest *in, struct atl_error *err)
 {
-    const struct compute_vm_module *qemu = user;
-    const Atoll__Guest__V1__UpdateSnapshotRequest *in = (const void *)input;
     struct compute_file file;
     const struct atl_file *text = NULL;
-    struct atl_error error = {0};
     Atoll__Qemu__V1__File *settings = NULL;
-    if (compute_vm_load_config(qemu, in->vmid, atl_request_arena(request), &file, &text, &error) == ATL_OK &&
-        compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, &error) == ATL_OK)
-        settings = compute_vm_find_settings(&file, in->snapname, false, &error);
-    if (settings == NULL) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    if (compute_vm_load_config(qemu, in->vmid, atl_request_arena(request), &file, &text, err) == ATL_OK &&
+        compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err) == ATL_OK)
+        settings = compute_vm_find_settings(&file, in->snapname, false, err);
+    if (settings == NULL)
+        return err->code;
     if (in->description != NULL)
         settings->config->description = in->description[0] != '\0' ? in->description : NULL;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     compute_file_write(&file, &out);
     compute_guest_write_and_reply(qemu->compute, request, text, &out);
+    return ATL_OK;
 }
 
 /* --- tasks --- */
 
-static void rpc_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_snapshot(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Qemu__V1__SnapshotRequest *in)
 {
-    const Atoll__Qemu__V1__SnapshotRequest *in = (const void *)input;
     struct compute_vm_start start = {
-        .qemu = user, .request = request, .type = "qmsnapshot", .vmid = in->vmid};
+        .qemu = qemu, .request = request, .type = "qmsnapshot", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "")) {
         const struct compute_snapshots snapshots = compute_file_snapshots(&start.file);
         (void)!compute_snapshots_check_name(&snapshots, in->snapname, &start.error);
         start.spec->operation->snapname = in->snapname;
         start.spec->operation->description = in->description;
         start.spec->operation->has_vmstate = start.spec->operation->vmstate = in->vmstate;
-        if (in->vmstate && compute_vm_state(user, in->vmid) != COMPUTE_STOPPED)
+        if (in->vmstate && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
             (void)compute_vm_may_allocate(&start,
                                           compute_memory_storage(start.file.main->config, start.file.arena));
     }
     compute_vm_start_operation(&start);
 }
 
-static void rpc_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_delete(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Guest__V1__DeleteSnapshotRequest *in)
 {
-    const Atoll__Guest__V1__DeleteSnapshotRequest *in = (const void *)input;
     struct compute_vm_start start = {
-        .qemu = user, .request = request, .type = "qmdelsnapshot", .vmid = in->vmid};
+        .qemu = qemu, .request = request, .type = "qmdelsnapshot", .vmid = in->vmid};
     /* Clients expect the error for a missing snapshot from the task. */
     if (compute_vm_prepare_operation(&start, "snapshot,snapshot-delete")) {
         start.spec->operation->snapname = in->snapname;
@@ -119,11 +113,11 @@ static bool may_roll_back(struct compute_vm_start *start, const char *name)
     return compute_check_settings(start->qemu->compute, start->request, &difference, &start->error) == ATL_OK;
 }
 
-static void rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_rollback(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Guest__V1__RollbackRequest *in)
 {
-    const Atoll__Guest__V1__RollbackRequest *in = (const void *)input;
     struct compute_vm_start start = {
-        .qemu = user, .request = request, .type = "qmrollback", .vmid = in->vmid};
+        .qemu = qemu, .request = request, .type = "qmrollback", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "rollback") && may_roll_back(&start, in->snapname)) {
         start.spec->operation->snapname = in->snapname;
         start.spec->has_start = start.spec->start = in->start;
@@ -190,32 +184,27 @@ static void on_volumes(const struct atl_reply *answer, void *user)
     atl_request_reply(op->request, &reply.base);
 }
 
-static void rpc_feature(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *request,
+                        const Atoll__Guest__V1__FeatureRequest *in)
 {
-    const Atoll__Guest__V1__FeatureRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    const Atoll__Qemu__V1__File *settings = load_settings(user, request, in->vmid, in->snapname);
+    const Atoll__Qemu__V1__File *settings = load_settings(qemu, request, in->vmid, in->snapname);
     if (settings == NULL)
         return;
     struct feature_op *op = atl_arena_new(arena, struct feature_op);
-    *op = (struct feature_op){user, request, in->feature, compute_disks(settings->config, arena)};
+    *op = (struct feature_op){qemu, request, in->feature, compute_disks(settings->config, arena)};
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = in->vmid;
     (void)atl_bus_call(op->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
                        &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_volumes, op);
 }
 
+ATL_HANDLERS(qemu_v1_Snapshots, struct compute_vm_module, .ListSnapshots_try = rpc_list,
+             .Snapshot = rpc_snapshot, .SnapshotIndex_any = compute_guest_rpc_snapshot_index,
+             .DeleteSnapshot = rpc_delete, .GetSnapshotConfig = rpc_get_config,
+             .UpdateSnapshot_try = rpc_update, .Rollback = rpc_rollback, .Feature = rpc_feature);
+
 void compute_vm_snapshots_serve(struct compute_vm_module *qemu)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListSnapshots", rpc_list},
-        {"Snapshot", rpc_snapshot},
-        {"SnapshotIndex", compute_guest_rpc_snapshot_index},
-        {"DeleteSnapshot", rpc_delete},
-        {"GetSnapshotConfig", rpc_get_config},
-        {"UpdateSnapshot", rpc_update},
-        {"Rollback", rpc_rollback},
-        {"Feature", rpc_feature},
-    };
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Snapshots, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Snapshots, qemu);
 }

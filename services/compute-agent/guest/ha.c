@@ -9,6 +9,7 @@
 #include "atoll/ha/v1/state.atl.h"
 #include "atoll/store/v1/store.msg.h"
 #include "bus/directory.h"
+#include "bus/handlers.h"
 #include "core/guest/ha_list.h"
 #include "core/guest/ha_progress.h"
 #include "core/move/nodes.h"
@@ -330,22 +331,23 @@ static void add_state(const char *ha_type, uint32_t vmid, bool is_known, bool is
     pb_ha_guests_reply_add_guest(&op->reply, op->arena, &op->capacity, guest);
 }
 
-static void handle_guests(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_guests(struct compute_agent *compute, struct atl_request *request,
+                          const Atoll__Ha__V1__GuestsRequest *in)
 {
-    struct compute_agent *compute = user;
+    (void)in;
     struct guests_op op = {.reply = pb_ha_guests_reply(), .arena = atl_request_arena(request)};
-    (void)input;
     for (size_t i = 0; i < compute->module_count; i++)
         if (compute->modules[i]->each_state != NULL)
             compute->modules[i]->each_state(compute->module_states[i], add_state, &op);
     atl_request_reply(request, &op.reply.base);
 }
 
+ATL_HANDLERS(ha_v1_Local, struct compute_agent, .Guests = handle_guests);
+
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler handlers[] = {{"Guests", handle_guests}};
     (void)err;
-    atl_bus_serve(compute->bus, &atl_svc_ha_v1_Local, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, ha_v1_Local, compute);
     *ret_self = compute;
     return ATL_OK;
 }

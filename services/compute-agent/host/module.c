@@ -227,14 +227,6 @@ static int64_t run_chores(int64_t now, void *user)
     return 0;
 }
 
-static void serve(struct host_module *module, const struct atl_service *service)
-{
-    struct atl_handler *handlers = atl_arena_array(&module->arena, struct atl_handler, service->count);
-    for (size_t i = 0; i < service->count; i++)
-        handlers[i] = (struct atl_handler){strrchr(service->rpcs[i].name, '.') + 1, forward};
-    atl_bus_serve(module->compute->bus, service, handlers, service->count, module);
-}
-
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
     (void)err;
@@ -246,7 +238,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
             *chores[i].rpc == &atl_rpc_node_v1_HostChores_UpdateWarnings ? atl_clock_wall_seconds() : 0;
     module->passes = atl_scheduler_new(compute->loop, PERIOD_S, run_chores, module);
     for (size_t i = 0; i < ATL_COUNT(services); i++)
-        serve(module, services[i]);
+        atl_bus_serve_all(compute->bus, services[i], forward, module);
     compute_host_serve_indexes(compute->bus);
     *ret_self = module;
     return ATL_OK;

@@ -4,6 +4,7 @@
 #include "atoll/certificate/v1/certificate.atl.h"
 #include "atoll/node/v1/host.msg.h"
 #include "atoll/notification/v1/notification.atl.h"
+#include "bus/handlers.h"
 #include "host/module.h"
 
 static void add_subpath(const struct atl_rpc *rpc, const char *parent, struct atl_list *names,
@@ -35,19 +36,19 @@ static void list_subpaths(struct atl_request *request, const ProtobufCMessage *i
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(notification_v1_NotificationIndex, void, .Index_any = list_subpaths,
+             .EndpointIndex_any = list_subpaths);
+
+ATL_HANDLERS(certificate_v1_CertificateIndex, void, .Index_any = list_subpaths,
+             .NodeAcmeIndex_any = list_subpaths, .AcmeIndex_any = list_subpaths);
+
+ATL_HANDLERS(node_v1_NodeIndex, void, .Index_any = list_subpaths, .ClusterIndex_any = list_subpaths,
+             .AptIndex_any = list_subpaths, .ServiceIndex_any = list_subpaths,
+             .TaskIndex_any = list_subpaths);
+
 void compute_host_serve_indexes(struct atl_bus *bus)
 {
-    static const struct atl_handler node[] = {{"Index", list_subpaths},
-                                              {"ClusterIndex", list_subpaths},
-                                              {"AptIndex", list_subpaths},
-                                              {"ServiceIndex", list_subpaths},
-                                              {"TaskIndex", list_subpaths}};
-    static const struct atl_handler certificate[] = {
-        {"Index", list_subpaths}, {"NodeAcmeIndex", list_subpaths}, {"AcmeIndex", list_subpaths}};
-    static const struct atl_handler notification[] = {{"Index", list_subpaths},
-                                                      {"EndpointIndex", list_subpaths}};
-    atl_bus_serve(bus, &atl_svc_notification_v1_NotificationIndex, notification, ATL_COUNT(notification),
-                  NULL);
-    atl_bus_serve(bus, &atl_svc_certificate_v1_CertificateIndex, certificate, ATL_COUNT(certificate), NULL);
-    atl_bus_serve(bus, &atl_svc_node_v1_NodeIndex, node, ATL_COUNT(node), NULL);
+    ATL_SERVE(bus, notification_v1_NotificationIndex, NULL);
+    ATL_SERVE(bus, certificate_v1_CertificateIndex, NULL);
+    ATL_SERVE(bus, node_v1_NodeIndex, NULL);
 }

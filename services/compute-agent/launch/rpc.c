@@ -11,6 +11,7 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/launch.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "bus/handlers.h"
 #include "core/launch/preset.h"
 #include "core/vm/domxml.h"
 #include "ct/ct.h"
@@ -163,11 +164,12 @@ static const char *own_cpu_level(const struct compute_agent *compute, struct atl
     return qemu->accel == NULL ? compute_cpu_lower_level(level, "x86-64-v3") : level;
 }
 
-static void handle_cpu_level(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_cpu_level(struct compute_agent *compute, struct atl_request *request,
+                             const Atoll__Qemu__V1__CpuLevelRequest *in)
 {
+    (void)in;
     Atoll__Qemu__V1__CpuLevel reply = pb_qemu_cpu_level();
-    (void)input;
-    pb_qemu_cpu_level_set_model(&reply, own_cpu_level(user, atl_request_arena(request)));
+    pb_qemu_cpu_level_set_model(&reply, own_cpu_level(compute, atl_request_arena(request)));
     atl_request_reply(request, &reply.base);
 }
 
@@ -205,9 +207,9 @@ static void ask_cpu_levels(struct launch_op *op)
 
 /* --- the methods --- */
 
-static void handle_launch_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_launch_vm(struct compute_agent *compute, struct atl_request *request,
+                             const Atoll__Qemu__V1__LaunchRequest *in)
 {
-    const Atoll__Qemu__V1__LaunchRequest *in = (const void *)input;
     Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
     const struct compute_launch_facts facts = {.kind = "vm",
                                                .preset = in->preset,
@@ -217,14 +219,14 @@ static void handle_launch_vm(struct atl_request *request, const ProtobufCMessage
     resolve.image = in->image;
     resolve.storage = in->storage;
     resolve.image_storage = in->image_storage;
-    struct launch_op *op = begin_launch(user, request, input, &resolve, &facts);
+    struct launch_op *op = begin_launch(compute, request, &in->base, &resolve, &facts);
     if (in->config == NULL || !atl_message_given(&atl_msg_qemu_v1_Config, &in->config->base, "cpu"))
         ask_cpu_levels(op);
 }
 
-static void handle_launch_container(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_launch_container(struct compute_agent *compute, struct atl_request *request,
+                                    const Atoll__Lxc__V1__LaunchRequest *in)
 {
-    const Atoll__Lxc__V1__LaunchRequest *in = (const void *)input;
     Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
     const struct compute_launch_facts facts = {.kind = "ct",
                                                .preset = in->preset,
@@ -234,24 +236,26 @@ static void handle_launch_container(struct atl_request *request, const ProtobufC
     resolve.image = in->image;
     resolve.storage = in->storage;
     resolve.image_storage = in->image_storage;
-    (void)begin_launch(user, request, input, &resolve, &facts);
+    (void)begin_launch(compute, request, &in->base, &resolve, &facts);
 }
 
-static void handle_presets(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_presets(struct compute_agent *compute, struct atl_request *request,
+                           const Atoll__Qemu__V1__PresetsRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)compute, (void)in;
     atl_request_reply(request, &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
 }
 
+ATL_HANDLERS(qemu_v1_Launcher, struct compute_agent, .Launch = handle_launch_vm,
+             .ListPresets = handle_presets, .GetCpuLevel = handle_cpu_level);
+
+ATL_HANDLERS(lxc_v1_Launcher, struct compute_agent, .Launch = handle_launch_container);
+
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler of_vms[] = {
-        {"Launch", handle_launch_vm}, {"ListPresets", handle_presets}, {"GetCpuLevel", handle_cpu_level}};
-    static const struct atl_handler of_containers[] = {{"Launch", handle_launch_container}};
     (void)err;
-    atl_bus_serve(compute->bus, &atl_svc_qemu_v1_Launcher, of_vms, ATL_COUNT(of_vms), compute);
-    atl_bus_serve(compute->bus, &atl_svc_lxc_v1_Launcher, of_containers, ATL_COUNT(of_containers), compute);
+    ATL_SERVE(compute->bus, qemu_v1_Launcher, compute);
+    ATL_SERVE(compute->bus, lxc_v1_Launcher, compute);
     *ret_self = compute;
     return ATL_OK;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/local/v1/local.msg.h"
+#include "bus/handlers.h"
 #include "ct/ct.h"
 #include "guest/guest.h"
 #include "io/fs.h"
@@ -48,19 +49,22 @@ static void reply_entrance(struct compute_agent *compute, struct atl_request *re
     atl_request_reply(request, &reply.base);
 }
 
-static void rpc_exec(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_exec(struct compute_agent *compute, struct atl_request *request,
+                     const Atoll__Local__V1__ExecRequest *in)
 {
-    reply_entrance(user, request, ((const Atoll__Local__V1__ExecRequest *)input)->vmid, true);
+    reply_entrance(compute, request, in->vmid, true);
 }
 
-static void rpc_push(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_push(struct compute_agent *compute, struct atl_request *request,
+                     const Atoll__Local__V1__PushFileRequest *in)
 {
-    reply_entrance(user, request, ((const Atoll__Local__V1__PushFileRequest *)input)->vmid, false);
+    reply_entrance(compute, request, in->vmid, false);
 }
 
-static void rpc_pull(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_pull(struct compute_agent *compute, struct atl_request *request,
+                     const Atoll__Local__V1__PullFileRequest *in)
 {
-    reply_entrance(user, request, ((const Atoll__Local__V1__PullFileRequest *)input)->vmid, false);
+    reply_entrance(compute, request, in->vmid, false);
 }
 
 /* Returns NULL if the process has ended. */
@@ -75,13 +79,14 @@ static char *read_allowed_cpus(pid_t pid, struct atl_arena *arena)
                         : NULL;
 }
 
-static void rpc_cpusets(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_cpusets(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Local__V1__CpusetsRequest *in)
 {
-    struct compute_ct_module *module = compute_module_state(user, &compute_ct_module);
+    (void)in;
+    struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Local__V1__CpusetsReply reply = pb_local_cpusets_reply();
     size_t capacity = 0;
-    (void)input;
     for (size_t i = 0; i < compute_guest_info_count(module->infos); i++) {
         Atoll__Local__V1__CpusetRow *row = pb_local_cpuset_row_new(arena);
         row->vmid = compute_guest_info_at(module->infos, i)->vmid;
@@ -131,44 +136,49 @@ static void start_mount_task(struct compute_agent *compute, struct atl_request *
     start_task(compute, request, &compute_ct_kind, type, in.vmid, work);
 }
 
-static void rpc_mount(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_mount(struct compute_agent *compute, struct atl_request *request,
+                      const Atoll__Local__V1__MountRequest *in)
 {
-    start_mount_task(user, request, input, "vzmount");
+    start_mount_task(compute, request, &in->base, "vzmount");
 }
 
-static void rpc_unmount(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_unmount(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Local__V1__MountRequest *in)
 {
-    start_mount_task(user, request, input, "vzumount");
+    start_mount_task(compute, request, &in->base, "vzumount");
 }
 
-static void rpc_df(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_df(struct compute_agent *compute, struct atl_request *request,
+                   const Atoll__Local__V1__DfRequest *in)
 {
-    const Atoll__Local__V1__DfRequest *in = (const void *)input;
-    start_task(user, request, &compute_ct_kind, "vzdf", in->vmid, pb_local_work());
+    start_task(compute, request, &compute_ct_kind, "vzdf", in->vmid, pb_local_work());
 }
 
-static void rpc_fsck(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_fsck(struct compute_agent *compute, struct atl_request *request,
+                     const Atoll__Local__V1__FsckRequest *params)
 {
-    Atoll__Local__V1__FsckRequest in = *(const Atoll__Local__V1__FsckRequest *)input;
+    Atoll__Local__V1__FsckRequest in = *params;
     Atoll__Local__V1__Work work = pb_local_work();
     work.fsck = &in;
-    start_task(user, request, &compute_ct_kind, "vzfsck", in.vmid, work);
+    start_task(compute, request, &compute_ct_kind, "vzfsck", in.vmid, work);
 }
 
-static void rpc_fstrim(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_fstrim(struct compute_agent *compute, struct atl_request *request,
+                       const Atoll__Local__V1__FstrimRequest *params)
 {
-    Atoll__Local__V1__FstrimRequest in = *(const Atoll__Local__V1__FstrimRequest *)input;
+    Atoll__Local__V1__FstrimRequest in = *params;
     Atoll__Local__V1__Work work = pb_local_work();
     work.fstrim = &in;
-    start_task(user, request, &compute_ct_kind, "vzfstrim", in.vmid, work);
+    start_task(compute, request, &compute_ct_kind, "vzfstrim", in.vmid, work);
 }
 
-static void rpc_showcmd(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_showcmd(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Local__V1__ShowcmdRequest *params)
 {
-    Atoll__Local__V1__ShowcmdRequest in = *(const Atoll__Local__V1__ShowcmdRequest *)input;
+    Atoll__Local__V1__ShowcmdRequest in = *params;
     Atoll__Local__V1__Work work = pb_local_work();
     work.showcmd = &in;
-    start_task(user, request, &compute_vm_kind, "qmshowcmd", in.vmid, work);
+    start_task(compute, request, &compute_vm_kind, "qmshowcmd", in.vmid, work);
 }
 
 static void start_rescan(struct compute_agent *compute, struct atl_request *request,
@@ -190,30 +200,33 @@ static void start_rescan(struct compute_agent *compute, struct atl_request *requ
     compute_task_reply(compute, request, type, "", &work.base);
 }
 
-static void rpc_rescan_ct(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_rescan_ct(struct compute_agent *compute, struct atl_request *request,
+                          const Atoll__Local__V1__RescanRequest *in)
 {
-    const struct compute_ct_module *module = compute_module_state(user, &compute_ct_module);
-    start_rescan(user, request, input, &compute_ct_kind, module->infos);
+    const struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
+    start_rescan(compute, request, &in->base, &compute_ct_kind, module->infos);
 }
 
-static void rpc_rescan_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_rescan_vm(struct compute_agent *compute, struct atl_request *request,
+                          const Atoll__Local__V1__RescanRequest *in)
 {
-    const struct compute_vm_module *module = compute_module_state(user, &compute_vm_module);
-    start_rescan(user, request, input, &compute_vm_kind, module->infos);
+    const struct compute_vm_module *module = compute_module_state(compute, &compute_vm_module);
+    start_rescan(compute, request, &in->base, &compute_vm_kind, module->infos);
 }
 
 /* --- module --- */
 
+ATL_HANDLERS(local_v1_Lxc, struct compute_agent, .Cpusets = rpc_cpusets, .Exec = rpc_exec, .Push = rpc_push,
+             .Pull = rpc_pull, .Mount = rpc_mount, .Unmount = rpc_unmount, .Df = rpc_df, .Fsck = rpc_fsck,
+             .Fstrim = rpc_fstrim, .Rescan = rpc_rescan_ct);
+
+ATL_HANDLERS(local_v1_Qemu, struct compute_agent, .Showcmd = rpc_showcmd, .Rescan = rpc_rescan_vm);
+
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
     (void)err;
-    static const struct atl_handler of_containers[] = {
-        {"Cpusets", rpc_cpusets}, {"Exec", rpc_exec},       {"Push", rpc_push}, {"Pull", rpc_pull},
-        {"Mount", rpc_mount},     {"Unmount", rpc_unmount}, {"Df", rpc_df},     {"Fsck", rpc_fsck},
-        {"Fstrim", rpc_fstrim},   {"Rescan", rpc_rescan_ct}};
-    static const struct atl_handler of_vms[] = {{"Showcmd", rpc_showcmd}, {"Rescan", rpc_rescan_vm}};
-    atl_bus_serve(compute->bus, &atl_svc_local_v1_Lxc, of_containers, ATL_COUNT(of_containers), compute);
-    atl_bus_serve(compute->bus, &atl_svc_local_v1_Qemu, of_vms, ATL_COUNT(of_vms), compute);
+    ATL_SERVE(compute->bus, local_v1_Lxc, compute);
+    ATL_SERVE(compute->bus, local_v1_Qemu, compute);
     *ret_self = compute;
     return ATL_OK;
 }

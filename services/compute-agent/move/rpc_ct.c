@@ -10,6 +10,7 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/lxc/v1/migrate.msg.h"
 #include "bus/directory.h"
+#include "bus/handlers.h"
 #include "core/move/vm.h"
 #include "ct/ct.h"
 #include "guest/ha.h"
@@ -212,10 +213,9 @@ static bool has_bridge(const char *name)
     return strlen(name) <= 15 && name[0] != '.' && strchr(name, '/') == NULL && access(path, F_OK) == 0;
 }
 
-static void handle_survey(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_survey(struct compute_ct_module *module, struct atl_request *request,
+                          const Atoll__Lxc__V1__SurveyRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__SurveyRequest *in = (const Atoll__Lxc__V1__SurveyRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Lxc__V1__SurveyReply reply = pb_lxc_survey_reply();
     reply.missing_bridge = atl_arena_array(arena, char *, in->n_bridge + 1);
@@ -234,27 +234,21 @@ static bool is_starting(const struct compute_ct_module *module, uint32_t vmid)
            (compute_task_newest(module->compute, "vzstart", vmid, &info) && info.state != ATL_TASK_STOPPED);
 }
 
-static void handle_wake(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_wake(struct compute_ct_module *module, struct atl_request *request,
+                                 const Atoll__Lxc__V1__WakeRequest *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__WakeRequest *in = (const Atoll__Lxc__V1__WakeRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct compute_ct_doc doc;
-    if (compute_ct_load_doc(module, in->vmid, arena, &doc, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
     if (compute_ct_refresh_guest(module, in->vmid) == NULL && !is_starting(module, in->vmid))
         compute_ct_prepare_internal_start(module, in->vmid);
     Atoll__Lxc__V1__WakeReply reply = pb_lxc_wake_reply();
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_look(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_look(struct compute_ct_module *module, struct atl_request *request,
+                        const Atoll__Lxc__V1__LookRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__LookRequest *in = (const Atoll__Lxc__V1__LookRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_task_info info;
     Atoll__Lxc__V1__LookReply reply = pb_lxc_look_reply();
@@ -265,9 +259,10 @@ static void handle_look(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(lxc_v1_Moving, struct compute_ct_module, .Survey = handle_survey, .Wake_try = handle_wake,
+             .Look = handle_look);
+
 void compute_ct_move_serve(struct compute_ct_module *module)
 {
-    static const struct atl_handler handlers[] = {
-        {"Survey", handle_survey}, {"Wake", handle_wake}, {"Look", handle_look}};
-    atl_bus_serve(module->compute->bus, &atl_svc_lxc_v1_Moving, handlers, ATL_COUNT(handlers), module);
+    ATL_SERVE(module->compute->bus, lxc_v1_Moving, module);
 }

@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/remote/v1/remote.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "core/move/vm.h"
 #include "ct/ct.h"
 #include "guest/cleanup.h"
@@ -94,27 +95,20 @@ static void answer_send_vm(struct atl_request *request, const ProtobufCMessage *
                        &spec->base);
 }
 
-static void send_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void send_vm(struct compute_vm_module *qemu, struct atl_request *request,
+                    const Atoll__Qemu__V1__RemoteMigrateRequest *in)
 {
-    compute_vm_refresh_state(user, request, input,
-                             ((const Atoll__Qemu__V1__RemoteMigrateRequest *)input)->vmid, answer_send_vm);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_send_vm);
 }
 
-static void send_ct(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code send_ct(struct compute_ct_module *module, struct atl_request *request,
+                             const Atoll__Lxc__V1__RemoteMigrateRequest *in, struct atl_error *err)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Lxc__V1__RemoteMigrateRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
-    enum atl_code code =
-        check_outgoing(module->compute, request, &compute_ct_kind, in->vmid, in->target, &error);
-    if (code == ATL_OK && !in->restart && compute_ct_refresh_guest(module, in->vmid) != NULL)
-        code = atl_fail(&error, ATL_E_STATE, "restart",
+    ATL_TRY(check_outgoing(module->compute, request, &compute_ct_kind, in->vmid, in->target, err));
+    if (!in->restart && compute_ct_refresh_guest(module, in->vmid) != NULL)
+        return atl_fail(err, ATL_E_STATE, "restart",
                         "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart", in->vmid);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
     pb_lxc_task_spec_set_timeout_s(spec, in->has_timeout ? in->timeout : SHUTDOWN_S);
     spec->outgoing = pb_remote_outgoing_new(arena);
@@ -123,6 +117,7 @@ static void send_ct(struct atl_request *request, const ProtobufCMessage *input, 
     pb_remote_outgoing_set_limit_kib_s(spec->outgoing,
                                        limit_kib_s(module->compute, in->has_bwlimit, (uint64_t)in->bwlimit));
     compute_ct_start_task(module, request, "vzremote", spec);
+    return ATL_OK;
 }
 
 /* --- the target --- */
@@ -194,10 +189,9 @@ static void begin_incoming(struct incoming_op *op)
                        on_volumes_listed, op);
 }
 
-static void receive_vm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void receive_vm(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Remote__V1__IncomingRequest *in)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Remote__V1__IncomingRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     struct incoming_op *op = atl_arena_new(arena, struct incoming_op);
@@ -217,10 +211,9 @@ static void receive_vm(struct atl_request *request, const ProtobufCMessage *inpu
     begin_incoming(op);
 }
 
-static void receive_ct(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void receive_ct(struct compute_ct_module *module, struct atl_request *request,
+                       const Atoll__Remote__V1__IncomingRequest *in)
 {
-    struct compute_ct_module *module = user;
-    const Atoll__Remote__V1__IncomingRequest *in = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
     struct incoming_op *op = atl_arena_new(arena, struct incoming_op);
@@ -277,26 +270,30 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
     atl_request_reply(request, &reply.base);
 }
 
-static void get_vm_state(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_vm_state(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Remote__V1__StateRequest *in)
 {
-    answer_state(((struct compute_vm_module *)user)->compute, &compute_vm_kind, request, input);
+    answer_state(qemu->compute, &compute_vm_kind, request, &in->base);
 }
 
-static void get_ct_state(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_ct_state(struct compute_ct_module *module, struct atl_request *request,
+                         const Atoll__Remote__V1__StateRequest *in)
 {
-    answer_state(((struct compute_ct_module *)user)->compute, &compute_ct_kind, request, input);
+    answer_state(module->compute, &compute_ct_kind, request, &in->base);
 }
+
+ATL_HANDLERS(qemu_v1_Remote, struct compute_vm_module, .RemoteMigrate = send_vm, .Incoming = receive_vm,
+             .IncomingState = get_vm_state);
 
 void compute_vm_remote_serve(struct compute_vm_module *qemu)
 {
-    static const struct atl_handler handlers[] = {
-        {"RemoteMigrate", send_vm}, {"Incoming", receive_vm}, {"IncomingState", get_vm_state}};
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Remote, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Remote, qemu);
 }
+
+ATL_HANDLERS(lxc_v1_Remote, struct compute_ct_module, .RemoteMigrate_try = send_ct, .Incoming = receive_ct,
+             .IncomingState = get_ct_state);
 
 void compute_ct_remote_serve(struct compute_ct_module *module)
 {
-    static const struct atl_handler handlers[] = {
-        {"RemoteMigrate", send_ct}, {"Incoming", receive_ct}, {"IncomingState", get_ct_state}};
-    atl_bus_serve(module->compute->bus, &atl_svc_lxc_v1_Remote, handlers, ATL_COUNT(handlers), module);
+    ATL_SERVE(module->compute->bus, lxc_v1_Remote, module);
 }

@@ -11,6 +11,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "core/move/nodes.h"
 #include "core/move/vm.h"
 #include "core/vm/disks.h"
@@ -438,16 +439,14 @@ static enum atl_code own_address(const struct compute_vm_module *qemu, const cha
     return atl_fail(err, ATL_E_INVALID, "migration_network", "the target has no address in '%s'", network);
 }
 
-static void handle_receive(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_request *request,
+                                    const Atoll__Qemu__V1__ReceiveRequest *in, struct atl_error *err)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Qemu__V1__ReceiveRequest *in = (const Atoll__Qemu__V1__ReceiveRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_vm_receive *receive = atl_new0(struct compute_vm_receive);
     Atoll__Qemu__V1__Move move = pb_qemu_move();
-    struct atl_error error = {0};
     char address[64];
-    enum atl_code code = own_address(qemu, in->network, address, &error);
+    enum atl_code code = own_address(qemu, in->network, address, err);
     if (code == ATL_OK) {
         Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, NULL, in->vmid, arena);
         move.peer = in->source;
@@ -458,24 +457,24 @@ static void handle_receive(struct atl_request *request, const ProtobufCMessage *
                                              .user = in->user != NULL ? in->user : "root@pam",
                                              .spec = &spec->base,
                                              .request_id = atl_request_id(request)};
-        code = atl_task_start(qemu->compute->tasks, &start, receive->upid, &error);
+        code = atl_task_start(qemu->compute->tasks, &start, receive->upid, err);
     }
     if (code != ATL_OK) {
         free(receive);
-        atl_request_fail(request, &error, NULL);
-        return;
+        return err->code;
     }
     receive->request = request;
     receive->next = qemu->receives;
     qemu->receives = receive;
+    return ATL_OK;
 }
 
-static void handle_listening(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_listening(struct compute_vm_module *qemu, struct atl_request *request,
+                             const Atoll__Qemu__V1__ListeningRequest *in)
 {
-    const Atoll__Qemu__V1__ListeningRequest *in = (const Atoll__Qemu__V1__ListeningRequest *)input;
     Atoll__Qemu__V1__ListeningReply done = pb_qemu_listening_reply();
     Atoll__Qemu__V1__ReceiveReply reply = pb_qemu_receive_reply();
-    struct atl_request *waiting = in->offer != NULL ? remove_waiter(user, in->upid) : NULL;
+    struct atl_request *waiting = in->offer != NULL ? remove_waiter(qemu, in->upid) : NULL;
     reply.upid = in->upid;
     reply.offer = in->offer;
     if (waiting != NULL)
@@ -483,11 +482,12 @@ static void handle_listening(struct atl_request *request, const ProtobufCMessage
     atl_request_reply(request, &done.base);
 }
 
+ATL_HANDLERS(qemu_v1_Migration, struct compute_vm_module, .Receive_try = handle_receive,
+             .Listening = handle_listening);
+
 void compute_vm_migration_serve(struct compute_vm_module *qemu)
 {
-    static const struct atl_handler handlers[] = {{"Receive", handle_receive},
-                                                  {"Listening", handle_listening}};
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Migration, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Migration, qemu);
 }
 
 /* --- recovery --- */

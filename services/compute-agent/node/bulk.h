@@ -2,15 +2,21 @@
 #ifndef COMPUTE_NODE_BULK_H
 #define COMPUTE_NODE_BULK_H
 
+#include "atoll/node/v1/node.atl.h"
 #include "atoll/node/v1/work.pb-c.h"
 #include "compute.h"
 
 /* Handlers of atoll.node.v1.NodeGuests; user: struct compute_agent. */
-void compute_node_start_all(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_node_stop_all(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_node_suspend_all(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_node_migrate_all(struct atl_request *request, const ProtobufCMessage *input, void *user);
-void compute_node_drain(struct atl_request *request, const ProtobufCMessage *input, void *user);
+void compute_node_start_all(struct compute_agent *compute, struct atl_request *request,
+                            const Atoll__Node__V1__StartAllRequest *in);
+void compute_node_stop_all(struct compute_agent *compute, struct atl_request *request,
+                           const Atoll__Node__V1__StopAllRequest *in);
+void compute_node_suspend_all(struct compute_agent *compute, struct atl_request *request,
+                              const Atoll__Node__V1__SuspendAllRequest *in);
+void compute_node_migrate_all(struct compute_agent *compute, struct atl_request *request,
+                              const Atoll__Node__V1__MigrateAllRequest *in);
+void compute_node_drain(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Node__V1__DrainRequest *in);
 
 /* Serves atoll.cluster.v1.BulkActions (rpc_bulk_cluster.c). */
 void compute_node_serve_cluster_bulk(struct compute_agent *compute);

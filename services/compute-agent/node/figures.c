@@ -7,6 +7,7 @@
 
 #include "atoll/metrics/v1/metrics.msg.h"
 #include "atoll/store/v1/status.msg.h"
+#include "bus/handlers.h"
 #include "core/node/host_info.h"
 #include "drivers/stalls.h"
 #include "io/fs.h"
@@ -81,17 +82,13 @@ void compute_node_add_figures(Atoll__Store__V1__NodeStatus *node, const char *me
     add_traffic(node, arena);
 }
 
-static void get_netstat(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code get_netstat(struct compute_agent *compute, struct atl_request *request,
+                                 const Atoll__Metrics__V1__GetNetstatRequest *in, struct atl_error *err)
 {
+    (void)compute, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     ATL_BUF_AT_EXIT struct atl_buf file = {0};
-    struct atl_error error;
-    (void)input;
-    (void)user;
-    if (atl_fs_read("/proc/net/dev", INTERFACES_MAX_BYTES, NULL, &file, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(atl_fs_read("/proc/net/dev", INTERFACES_MAX_BYTES, NULL, &file, err));
     Atoll__Metrics__V1__GetNetstatReply reply = pb_metrics_get_netstat_reply();
     const char *text = file.data;
     struct compute_traffic traffic;
@@ -108,11 +105,12 @@ static void get_netstat(struct atl_request *request, const ProtobufCMessage *inp
         pb_metrics_netstat_row_set_out(row, traffic.received_bytes);
         pb_metrics_get_netstat_reply_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(metrics_v1_Traffic, struct compute_agent, .GetNetstat_try = get_netstat);
 
 void compute_node_serve_traffic(struct compute_agent *compute)
 {
-    static const struct atl_handler handlers[] = {{"GetNetstat", get_netstat}};
-    atl_bus_serve(compute->bus, &atl_svc_metrics_v1_Traffic, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, metrics_v1_Traffic, compute);
 }

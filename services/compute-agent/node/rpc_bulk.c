@@ -247,12 +247,12 @@ static bool starts_with_node(const struct selection *selection, const struct sel
            (selection->spec.force_stop || is_set(selection, guest, "onboot"));
 }
 
-void compute_node_start_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_node_start_all(struct compute_agent *compute, struct atl_request *request,
+                            const Atoll__Node__V1__StartAllRequest *in)
 {
-    const Atoll__Node__V1__StartAllRequest *in = (const Atoll__Node__V1__StartAllRequest *)input;
     struct selection *selection = atl_arena_new(atl_request_arena(request), struct selection);
     size_t count = 0;
-    selection_init(selection, request, user, "start");
+    selection_init(selection, request, compute, "start");
     selection->type = "startall";
     if (in->has_max_workers)
         selection->spec.workers = in->max_workers;
@@ -275,12 +275,12 @@ static bool is_running(const struct selection *selection, const struct selected_
     return guest->running;
 }
 
-void compute_node_stop_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_node_stop_all(struct compute_agent *compute, struct atl_request *request,
+                           const Atoll__Node__V1__StopAllRequest *in)
 {
-    const Atoll__Node__V1__StopAllRequest *in = (const Atoll__Node__V1__StopAllRequest *)input;
     struct selection *selection = atl_arena_new(atl_request_arena(request), struct selection);
     size_t remaining = 0;
-    selection_init(selection, request, user, "stop");
+    selection_init(selection, request, compute, "stop");
     selection->type = "stopall";
     if (in->has_max_workers)
         selection->spec.workers = in->max_workers;
@@ -300,11 +300,11 @@ void compute_node_stop_all(struct atl_request *request, const ProtobufCMessage *
     start_task(selection);
 }
 
-void compute_node_suspend_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_node_suspend_all(struct compute_agent *compute, struct atl_request *request,
+                              const Atoll__Node__V1__SuspendAllRequest *in)
 {
-    const Atoll__Node__V1__SuspendAllRequest *in = (const Atoll__Node__V1__SuspendAllRequest *)input;
     struct selection *selection = atl_arena_new(atl_request_arena(request), struct selection);
-    selection_init(selection, request, user, "suspend");
+    selection_init(selection, request, compute, "suspend");
     selection->type = "suspendall";
     if (in->has_max_workers)
         selection->spec.workers = in->max_workers;
@@ -328,12 +328,12 @@ static enum atl_code check_target(const struct selection *selection, const char 
     return ATL_OK;
 }
 
-void compute_node_migrate_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_node_migrate_all(struct compute_agent *compute, struct atl_request *request,
+                              const Atoll__Node__V1__MigrateAllRequest *in)
 {
-    const Atoll__Node__V1__MigrateAllRequest *in = (const Atoll__Node__V1__MigrateAllRequest *)input;
     struct selection *selection = atl_arena_new(atl_request_arena(request), struct selection);
     struct atl_error error = {0};
-    selection_init(selection, request, user, "migrate");
+    selection_init(selection, request, compute, "migrate");
     selection->type = "migrateall";
     if (in->has_max_workers)
         selection->spec.workers = in->max_workers;
@@ -426,13 +426,14 @@ static bool may_restart_node(const struct selection *selection)
                                   path, power, NULL) == ATL_OK;
 }
 
-void compute_node_drain(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_node_drain(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Node__V1__DrainRequest *in)
 {
     struct drain_op *drain_op = atl_arena_new(atl_request_arena(request), struct drain_op);
     struct selection *selection = &drain_op->selection;
     struct atl_error error = {0};
-    drain_op->in = (const Atoll__Node__V1__DrainRequest *)input;
-    selection_init(selection, request, user, "migrate");
+    drain_op->in = in;
+    selection_init(selection, request, compute, "migrate");
     selection->type = "drain";
     selection->spec.has_expects_restart = true;
     selection->spec.expects_restart = drain_op->in->vms == NULL && may_restart_node(selection);

@@ -6,6 +6,7 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/node/v1/work.msg.h"
 #include "bus/directory.h"
+#include "bus/handlers.h"
 #include "core/guest/startup.h"
 #include "guest/index.h"
 #include "node/bulk.h"
@@ -140,40 +141,40 @@ static void select_guests(struct bulk_op *op, const uint32_t *vms, size_t count)
                        on_resources, op);
 }
 
-static void rpc_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_start(struct compute_agent *compute, struct atl_request *request,
+                      const Atoll__Cluster__V1__BulkStartRequest *in)
 {
-    const Atoll__Cluster__V1__BulkStartRequest *in = (const void *)input;
-    struct bulk_op *op = bulk_op_new(user, request, "bulk-start", "start", in->max_workers);
+    struct bulk_op *op = bulk_op_new(compute, request, "bulk-start", "start", in->max_workers);
     pb_node_all_spec_set_unsorted(&op->spec, true);
     if (in->has_timeout)
         pb_node_all_spec_set_timeout_s(&op->spec, in->timeout);
     select_guests(op, in->vms, in->n_vms);
 }
 
-static void rpc_shutdown(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_shutdown(struct compute_agent *compute, struct atl_request *request,
+                         const Atoll__Cluster__V1__BulkShutdownRequest *in)
 {
-    const Atoll__Cluster__V1__BulkShutdownRequest *in = (const void *)input;
-    struct bulk_op *op = bulk_op_new(user, request, "bulk-shutdown", "stop", in->max_workers);
+    struct bulk_op *op = bulk_op_new(compute, request, "bulk-shutdown", "stop", in->max_workers);
     pb_node_all_spec_set_unsorted(&op->spec, true);
     pb_node_all_spec_set_force_stop(&op->spec, !in->has_force_stop || in->force_stop);
     pb_node_all_spec_set_timeout_s(&op->spec, in->has_timeout ? in->timeout : COMPUTE_DOWN_DEFAULT_S);
     select_guests(op, in->vms, in->n_vms);
 }
 
-static void rpc_suspend(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_suspend(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Cluster__V1__BulkSuspendRequest *in)
 {
-    const Atoll__Cluster__V1__BulkSuspendRequest *in = (const void *)input;
-    struct bulk_op *op = bulk_op_new(user, request, "bulk-suspend", "suspend", in->max_workers);
+    struct bulk_op *op = bulk_op_new(compute, request, "bulk-suspend", "suspend", in->max_workers);
     pb_node_all_spec_set_to_disk(&op->spec, in->to_disk);
     op->spec.state_storage = in->statestorage;
     select_guests(op, in->vms, in->n_vms);
 }
 
-static void rpc_migrate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_migrate(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Cluster__V1__BulkMigrateRequest *in)
 {
-    const Atoll__Cluster__V1__BulkMigrateRequest *in = (const void *)input;
     struct bulk_op *op =
-        bulk_op_new(user, request, "bulk-migrate", "migrate", in->has_max_workers ? in->max_workers : 1);
+        bulk_op_new(compute, request, "bulk-migrate", "migrate", in->has_max_workers ? in->max_workers : 1);
     op->privilege = "VM.Migrate";
     op->target = in->target;
     pb_node_all_spec_set_offline(&op->spec, !in->online);
@@ -181,15 +182,11 @@ static void rpc_migrate(struct atl_request *request, const ProtobufCMessage *inp
     select_guests(op, in->vms, in->n_vms);
 }
 
+ATL_HANDLERS(cluster_v1_BulkActions, struct compute_agent, .BulkStart = rpc_start,
+             .BulkShutdown = rpc_shutdown, .BulkSuspend = rpc_suspend, .BulkMigrate = rpc_migrate,
+             .BulkIndex_any = compute_guest_rpc_index, .BulkGuestIndex_any = compute_guest_rpc_index);
+
 void compute_node_serve_cluster_bulk(struct compute_agent *compute)
 {
-    static const struct atl_handler handlers[] = {
-        {"BulkStart", rpc_start},
-        {"BulkShutdown", rpc_shutdown},
-        {"BulkSuspend", rpc_suspend},
-        {"BulkMigrate", rpc_migrate},
-        {"BulkIndex", compute_guest_rpc_index},
-        {"BulkGuestIndex", compute_guest_rpc_index},
-    };
-    atl_bus_serve(compute->bus, &atl_svc_cluster_v1_BulkActions, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, cluster_v1_BulkActions, compute);
 }

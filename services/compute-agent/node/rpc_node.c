@@ -12,6 +12,7 @@
 #include "atoll/node/v1/batch.msg.h"
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/store/v1/status.msg.h"
+#include "bus/handlers.h"
 #include "compute.h"
 #include "core/node/host_info.h"
 #include "drivers/lxc.h"
@@ -143,10 +144,10 @@ static bool secure_boot(void)
     return atl_fs_read_text(path, bytes, sizeof bytes, &options, NULL) == ATL_OK && bytes[4] == 1;
 }
 
-static void get_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_status(struct node_module *module, struct atl_request *request,
+                       const Atoll__Node__V1__GetStatusRequest *in)
 {
-    (void)input;
-    const struct node_module *module = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetStatusReply reply = pb_node_get_status_reply();
     fill_cpu(&reply, module, arena);
@@ -167,10 +168,10 @@ static void get_status(struct atl_request *request, const ProtobufCMessage *inpu
 
 /* --- other methods --- */
 
-static void get_version(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_version(struct node_module *module, struct atl_request *request,
+                        const Atoll__Node__V1__GetVersionRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetVersionReply reply = pb_node_get_version_reply();
     reply.release = atl_arena_strdup(arena, API_RELEASE);
@@ -179,10 +180,10 @@ static void get_version(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
-static void get_time(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_time(struct node_module *module, struct atl_request *request,
+                     const Atoll__Node__V1__GetTimeRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetTimeReply reply = pb_node_get_time_reply();
     char link[256] = "";
@@ -202,10 +203,10 @@ static void get_time(struct atl_request *request, const ProtobufCMessage *input,
     atl_request_reply(request, &reply.base);
 }
 
-static void get_dns(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_dns(struct node_module *module, struct atl_request *request,
+                    const Atoll__Node__V1__GetDnsRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetDnsReply reply = pb_node_get_dns_reply();
     struct compute_node_resolver resolver;
@@ -222,10 +223,10 @@ static void get_dns(struct atl_request *request, const ProtobufCMessage *input, 
     atl_request_reply(request, &reply.base);
 }
 
-static void get_subscription(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_subscription(struct node_module *module, struct atl_request *request,
+                             const Atoll__Node__V1__GetSubscriptionRequest *in)
 {
-    (void)input;
-    const struct node_module *module = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetSubscriptionReply reply = pb_node_get_subscription_reply();
     struct compute_node_cpu cpu;
@@ -299,28 +300,21 @@ static void module_status(void *self, struct compute_status *status)
     status->node = node;
 }
 
-static const struct atl_handler handlers[] = {
-    {"GetStatus", get_status}, {"GetVersion", get_version},           {"GetTime", get_time},
-    {"GetDns", get_dns},       {"GetSubscription", get_subscription},
-};
+ATL_HANDLERS(node_v1_Nodes, struct node_module, .GetStatus = get_status, .GetVersion = get_version,
+             .GetTime = get_time, .GetDns = get_dns, .GetSubscription = get_subscription);
 
 /* The bus has checked the permission. The gateway makes the calls. */
-static void admit_batch(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void admit_batch(void *self, struct atl_request *request, const Atoll__Node__V1__ExecuteRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)self, (void)in;
     atl_request_reply(request, &pb_node_execute_reply_new(atl_request_arena(request))->base);
 }
 
-static const struct atl_handler batch_handlers[] = {{"Execute", admit_batch}};
+ATL_HANDLERS(node_v1_NodeBatch, void, .Execute = admit_batch);
 
-static const struct atl_handler bulk_handlers[] = {
-    {"StartAll", compute_node_start_all},
-    {"StopAll", compute_node_stop_all},
-    {"SuspendAll", compute_node_suspend_all},
-    {"MigrateAll", compute_node_migrate_all},
-    {"Drain", compute_node_drain},
-};
+ATL_HANDLERS(node_v1_NodeGuests, struct compute_agent, .StartAll = compute_node_start_all,
+             .StopAll = compute_node_stop_all, .SuspendAll = compute_node_suspend_all,
+             .MigrateAll = compute_node_migrate_all, .Drain = compute_node_drain);
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
@@ -329,10 +323,9 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     module->compute = compute;
     sample_cpu(module);
     module->timer = atl_loop_timer(compute->loop, sample_period, sample_period, sample_cpu, module);
-    atl_bus_serve(compute->bus, &atl_svc_node_v1_Nodes, handlers, ATL_COUNT(handlers), module);
-    atl_bus_serve(compute->bus, &atl_svc_node_v1_NodeGuests, bulk_handlers, ATL_COUNT(bulk_handlers),
-                  compute);
-    atl_bus_serve(compute->bus, &atl_svc_node_v1_NodeBatch, batch_handlers, ATL_COUNT(batch_handlers), NULL);
+    ATL_SERVE(compute->bus, node_v1_Nodes, module);
+    ATL_SERVE(compute->bus, node_v1_NodeGuests, compute);
+    ATL_SERVE(compute->bus, node_v1_NodeBatch, NULL);
     compute_node_serve_traffic(compute);
     compute_node_serve_power(compute);
     compute_node_serve_cluster_bulk(compute);

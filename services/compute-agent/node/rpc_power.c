@@ -3,6 +3,7 @@
 
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "io/log.h"
 #include "io/process.h"
 #include "node/power.h"
@@ -45,17 +46,15 @@ static enum atl_code start_systemctl(struct compute_agent *compute, struct atl_r
     return atl_process_start(compute->loop, &options, on_systemctl_ended, request, &process, err);
 }
 
-static void set_power(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code set_power(struct compute_agent *compute, struct atl_request *request,
+                               const Atoll__Node__V1__SetPowerRequest *in, struct atl_error *err)
 {
-    const Atoll__Node__V1__SetPowerRequest *in = (const void *)input;
-    struct atl_error error = {0};
-    if (start_systemctl(user, request, strcmp(in->command, "reboot") == 0 ? "reboot" : "poweroff", &error) !=
-        ATL_OK)
-        atl_request_fail(request, &error, NULL);
+    return start_systemctl(compute, request, strcmp(in->command, "reboot") == 0 ? "reboot" : "poweroff", err);
 }
+
+ATL_HANDLERS(node_v1_NodePower, struct compute_agent, .SetPower_try = set_power);
 
 void compute_node_serve_power(struct compute_agent *compute)
 {
-    static const struct atl_handler handlers[] = {{"SetPower", set_power}};
-    atl_bus_serve(compute->bus, &atl_svc_node_v1_NodePower, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, node_v1_NodePower, compute);
 }

@@ -7,6 +7,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
+#include "bus/handlers.h"
 #include "node/push.h"
 #include "task/request.h"
 
@@ -66,10 +67,9 @@ static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info,
     return row;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct compute_agent *compute, struct atl_request *request,
+                        const Atoll__Task__V1__ListRequest *in)
 {
-    struct compute_agent *compute = user;
-    const Atoll__Task__V1__ListRequest *in = (const Atoll__Task__V1__ListRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     const char *source = in->source != NULL ? in->source : "archive";
     struct atl_upid_filter filter = {
@@ -148,44 +148,34 @@ void compute_task_answer_status(struct compute_agent *compute, struct atl_reques
 }
 
 /* A client that has seen a power task end must find its result in /cluster/resources. */
-static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_status(struct compute_agent *compute, struct atl_request *request,
+                                   const Atoll__Task__V1__GetStatusRequest *in, struct atl_error *err)
 {
     enum { RECENT_S = 2 };
-    struct compute_agent *compute = user;
-    const char *upid = ((const Atoll__Task__V1__GetStatusRequest *)input)->upid;
+    const char *upid = in->upid;
     struct atl_task_info info;
-    struct atl_error error = {0};
-    if (check_task_permission(compute, request, upid, audit, &error) != ATL_OK ||
-        atl_task_status(compute->reader, upid, &info, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_task_permission(compute, request, upid, audit, err));
+    ATL_TRY(atl_task_status(compute->reader, upid, &info, err));
     const bool has_just_ended =
         info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) <= RECENT_S;
     for (size_t i = 0; has_just_ended && i < compute->module_count; i++)
         if (compute->modules[i]->show_result != NULL &&
-            compute->modules[i]->show_result(compute->module_states[i], request, input, &info))
-            return;
+            compute->modules[i]->show_result(compute->module_states[i], request, &in->base, &info))
+            return ATL_OK;
     reply_status(request, &info);
+    return ATL_OK;
 }
 
-static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_log(struct compute_agent *compute, struct atl_request *request,
+                                const Atoll__Task__V1__GetLogRequest *in, struct atl_error *err)
 {
-    struct compute_agent *compute = user;
-    const Atoll__Task__V1__GetLogRequest *in = (const Atoll__Task__V1__GetLogRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct atl_task_log_part part = {.start = in->has_start ? (size_t)in->start : 0,
                                      .limit = in->has_limit ? (size_t)in->limit : 50};
     if ((in->download && !in->has_limit) || part.limit == 0 || part.limit > LOG_LINES_MAX)
         part.limit = LOG_LINES_MAX;
-    enum atl_code code = check_task_permission(compute, request, in->upid, audit, &error);
-    if (code == ATL_OK)
-        code = atl_task_read_log(compute->reader, in->upid, arena, &part, &error);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_task_permission(compute, request, in->upid, audit, err));
+    ATL_TRY(atl_task_read_log(compute->reader, in->upid, arena, &part, err));
     Atoll__Task__V1__GetLogReply reply = pb_task_get_log_reply();
     reply.entry = atl_arena_array(arena, Atoll__Task__V1__LogRow *, part.count + 1);
     for (size_t i = 0; i < part.count; i++) {
@@ -195,33 +185,22 @@ static void handle_log(struct atl_request *request, const ProtobufCMessage *inpu
         reply.entry[reply.n_entry++] = row;
     }
     pb_task_get_log_reply_set_total(&reply, (int64_t)part.total);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_stop(struct compute_agent *compute, struct atl_request *request,
+                                 const Atoll__Task__V1__StopRequest *in, struct atl_error *err)
 {
-    struct compute_agent *compute = user;
-    const Atoll__Task__V1__StopRequest *in = (const Atoll__Task__V1__StopRequest *)input;
-    struct atl_error error = {0};
-    enum atl_code code = check_task_permission(compute, request, in->upid, modify, &error);
-    if (code == ATL_OK)
-        code = atl_task_stop(compute->reader, in->upid, &error);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_task_permission(compute, request, in->upid, modify, err));
+    ATL_TRY(atl_task_stop(compute->reader, in->upid, err));
     Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static const struct atl_handler handlers[] = {
-    {"List", handle_list},
-    {"GetStatus", handle_status},
-    {"GetLog", handle_log},
-    {"Stop", handle_stop},
-};
+ATL_HANDLERS(task_v1_Tasks, struct compute_agent, .List = handle_list, .GetStatus_try = handle_status,
+             .GetLog_try = handle_log, .Stop_try = handle_stop);
 
 void compute_task_rpc_serve(struct compute_agent *compute)
 {
-    atl_bus_serve(compute->bus, &atl_svc_task_v1_Tasks, handlers, ATL_COUNT(handlers), compute);
+    ATL_SERVE(compute->bus, task_v1_Tasks, compute);
 }

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/replication/v1/replica.msg.h"
 #include "atoll/replication/v1/replication.msg.h"
+#include "bus/handlers.h"
 #include "core/move/nodes.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
@@ -119,34 +120,33 @@ static void reply_status(struct replicas *replicas, struct atl_request *request,
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_start(struct replicas *replicas, struct atl_request *request,
+                                  const Atoll__Replication__V1__Run *in, struct atl_error *err)
 {
-    struct replicas *replicas = user;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__Run run = *(const Atoll__Replication__V1__Run *)input;
+    Atoll__Replication__V1__Run run = *in;
     Atoll__Replication__V1__ReplicaWork *spec =
         new_spec(replicas, NULL, run.vmid, has_container(replicas, run.vmid), arena);
     struct atl_task_info info;
-    struct atl_error error = {0};
     char dir[PATH_MAX];
     spec->run = &run;
     bool is_active =
         atl_task_newest(replicas->tasks, "replicate", run.job, &info, dir) && info.state != ATL_TASK_STOPPED;
-    if (!is_active && start_task(replicas, "replicate", run.job, &spec->base, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        reply_status(replicas, request, run.job);
+    if (!is_active && start_task(replicas, "replicate", run.job, &spec->base, err) != ATL_OK)
+        return err->code;
+    reply_status(replicas, request, run.job);
+    return ATL_OK;
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get(struct replicas *replicas, struct atl_request *request,
+                       const Atoll__Replication__V1__GetRunRequest *in)
 {
-    reply_status(user, request, ((const Atoll__Replication__V1__GetRunRequest *)input)->job);
+    reply_status(replicas, request, in->job);
 }
 
-static void handle_recover(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_recover(struct replicas *replicas, struct atl_request *request,
+                           const Atoll__Replication__V1__RecoverRequest *params)
 {
-    struct replicas *replicas = user;
-    const Atoll__Replication__V1__RecoverRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
     const struct atl_file *file =
@@ -181,21 +181,17 @@ static enum atl_code list_disks(const struct replicas *replicas, uint32_t vmid, 
     return ATL_OK;
 }
 
-static void handle_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_check(struct replicas *replicas, struct atl_request *request,
+                                  const Atoll__Replication__V1__CheckGuestRequest *in, struct atl_error *err)
 {
-    const struct replicas *replicas = user;
-    const uint32_t vmid = ((const Atoll__Replication__V1__CheckGuestRequest *)input)->vmid;
+    const uint32_t vmid = in->vmid;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__CheckGuestReply reply = pb_replication_check_guest_reply();
     struct compute_replica_disk *disks = NULL;
-    struct atl_error error = {0};
     size_t count = 0;
     size_t storage_count = 0;
     bool has_local = false;
-    if (list_disks(replicas, vmid, arena, &disks, &count, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(list_disks(replicas, vmid, arena, &disks, &count, err));
     const struct atl_file *file = atl_tree_cache_get(replicas->compute->tree_cache, "storage.cfg");
     const struct compute_move_storage_config *storages =
         compute_move_storage_configs(file != NULL ? atl_tree_cache_plain(file) : "", arena, &storage_count);
@@ -210,7 +206,7 @@ static void handle_check(struct atl_request *request, const ProtobufCMessage *in
     }
     if (!has_local)
         reply.obstacle = atl_arena_strdup(arena, "it has no local disk that replication includes");
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- repairs --- */
@@ -282,11 +278,13 @@ static void on_timer(void *user)
 
 /* --- the module --- */
 
+ATL_HANDLERS(replication_v1_ReplicaRuns, struct replicas, .Start_try = handle_start, .Get = handle_get,
+             .Check_try = handle_check);
+
+ATL_HANDLERS(replication_v1_Recovery, struct replicas, .Recover = handle_recover);
+
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
-    static const struct atl_handler runs[] = {
-        {"Start", handle_start}, {"Get", handle_get}, {"Check", handle_check}};
-    static const struct atl_handler recovery[] = {{"Recover", handle_recover}};
     struct replicas *replicas = atl_new0(struct replicas);
     const struct atl_tasks_options options = {.loop = compute->loop,
                                               .service = "compute-agent",
@@ -309,8 +307,8 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
         return ATL_OK;
     }
     replicas->timer = atl_loop_timer(compute->loop, check_period, check_period, on_timer, replicas);
-    atl_bus_serve(compute->bus, &atl_svc_replication_v1_ReplicaRuns, runs, ATL_COUNT(runs), replicas);
-    atl_bus_serve(compute->bus, &atl_svc_replication_v1_Recovery, recovery, ATL_COUNT(recovery), replicas);
+    ATL_SERVE(compute->bus, replication_v1_ReplicaRuns, replicas);
+    ATL_SERVE(compute->bus, replication_v1_Recovery, replicas);
     return ATL_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "atoll/qemu/v1/guest.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "guest/file_warnings.h"
@@ -217,33 +218,24 @@ static enum atl_code check_state_uri(const struct compute_vm_module *qemu,
                     "give the vmstate volume of the hibernated guest, or unix or tcp with migratedfrom");
 }
 
-static void handle_start(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_start(struct compute_vm_module *qemu, struct atl_request *request,
+                                  const Atoll__Qemu__V1__StartRequest *in, struct atl_error *err)
 {
-    const Atoll__Qemu__V1__StartRequest *in = (const Atoll__Qemu__V1__StartRequest *)input;
-    struct atl_error error = {0};
-    const struct compute_vm_module *qemu = user;
     if (in->migratedfrom != NULL) {
-        compute_vm_pull(request, input, user);
-        return;
+        compute_vm_pull(request, &in->base, qemu);
+        return ATL_OK;
     }
-    if (check_state_uri(qemu, in, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_state_uri(qemu, in, err));
     compute_warn_about_file(qemu->compute, request, in->vmid, NULL);
     if (in->nets_host_mtu != NULL && compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
         atl_request_warn(request, "nets-host-mtu has no effect on a guest under high availability");
     if ((in->machine != NULL || in->force_cpu != NULL) &&
         compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
         atl_request_warn(request, "machine and force-cpu have no effect on a guest under high availability");
-    if (forward_to_ha(user, request, in->vmid, "start"))
-        return;
-    if (compute_vm_check_host_permission(qemu, request, in->force_cpu != NULL, "force-cpu", &error) !=
-        ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    run_command(user, request,
+    if (forward_to_ha(qemu, request, in->vmid, "start"))
+        return ATL_OK;
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, in->force_cpu != NULL, "force-cpu", err));
+    run_command(qemu, request,
                 &(const struct command){.type = "qmstart",
                                         .vmid = in->vmid,
                                         .skiplock = in->has_skiplock && in->skiplock,
@@ -252,6 +244,7 @@ static void handle_start(struct atl_request *request, const ProtobufCMessage *in
                                         .machine = in->machine != NULL ? in->machine->type : NULL,
                                         .force_cpu = in->force_cpu,
                                         .nets_host_mtu = in->nets_host_mtu});
+    return ATL_OK;
 }
 
 /* The node does not own the guest, so there is no file, no lock and no hook script. */
@@ -284,19 +277,19 @@ static bool is_hung(const struct compute_vm_module *qemu, uint32_t vmid)
            compute_list_has("snapshot,snapshot-delete,disk,clone,backup,suspending", info->lock);
 }
 
-static void handle_stop(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_stop(struct compute_vm_module *qemu, struct atl_request *request,
+                        const Atoll__Qemu__V1__StopRequest *in)
 {
-    const Atoll__Qemu__V1__StopRequest *in = (const Atoll__Qemu__V1__StopRequest *)input;
     if (in->migratedfrom != NULL) {
-        stop_leftover(user, request, in);
+        stop_leftover(qemu, request, in);
         return;
     }
-    if (forward_to_ha(user, request, in->vmid, "stop"))
+    if (forward_to_ha(qemu, request, in->vmid, "stop"))
         return;
     run_command(
-        user, request,
+        qemu, request,
         &(const struct command){.type = "qmstop",
-                                .is_hung = is_hung(user, in->vmid),
+                                .is_hung = is_hung(qemu, in->vmid),
                                 .keep_active = in->keepactive,
                                 .overrule_shutdown = in->has_overrule_shutdown && in->overrule_shutdown,
                                 .vmid = in->vmid,
@@ -305,10 +298,9 @@ static void handle_stop(struct atl_request *request, const ProtobufCMessage *inp
                                 .timeout_s = in->timeout});
 }
 
-static void handle_shutdown(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_shutdown(struct compute_vm_module *qemu, struct atl_request *request,
+                            const Atoll__Qemu__V1__ShutdownRequest *in)
 {
-    const Atoll__Qemu__V1__ShutdownRequest *in = (const Atoll__Qemu__V1__ShutdownRequest *)input;
-    const struct compute_vm_module *qemu = user;
     if (compute_ha_forward(qemu->compute, request,
                            &(const struct compute_ha_request){.kind = &compute_vm_kind,
                                                               .vmid = in->vmid,
@@ -317,7 +309,7 @@ static void handle_shutdown(struct atl_request *request, const ProtobufCMessage 
                                                               .timeout_s = in->timeout,
                                                               .spare = in->has_forcestop && !in->forcestop}))
         return;
-    run_command(user, request,
+    run_command(qemu, request,
                 &(const struct command){.type = "qmshutdown",
                                         .keep_active = in->keepactive,
                                         .vmid = in->vmid,
@@ -380,68 +372,62 @@ static void begin_resume(struct atl_request *request, const ProtobufCMessage *in
 }
 
 /* These four refuse a stopped guest, so they need its current state. */
-static void handle_reboot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_reboot(struct compute_vm_module *qemu, struct atl_request *request,
+                          const Atoll__Qemu__V1__RebootRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__RebootRequest *)input)->vmid,
-                             begin_reboot);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, begin_reboot);
 }
 
-static void handle_reset(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_reset(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Qemu__V1__ResetRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__ResetRequest *)input)->vmid,
-                             begin_reset);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, begin_reset);
 }
 
-static void handle_suspend(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_suspend(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__SuspendRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__SuspendRequest *)input)->vmid,
-                             begin_suspend);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, begin_suspend);
 }
 
-static void handle_resume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_resume(struct compute_vm_module *qemu, struct atl_request *request,
+                          const Atoll__Qemu__V1__ResumeRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__ResumeRequest *)input)->vmid,
-                             begin_resume);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, begin_resume);
 }
 
-static const struct atl_handler indexes[] = {
-    {"Index", compute_guest_rpc_index},
-    {"StatusIndex", compute_guest_rpc_index},
-    {"AgentIndex", compute_guest_rpc_index},
-};
+ATL_HANDLERS(qemu_v1_GuestIndex, struct compute_vm_module, .Index_any = compute_guest_rpc_index,
+             .StatusIndex_any = compute_guest_rpc_index, .AgentIndex_any = compute_guest_rpc_index);
+
+static void migrate(struct compute_vm_module *qemu, struct atl_request *request,
+                    const Atoll__Qemu__V1__MigrateRequest *in)
+{
+    compute_vm_hooks.migrate(request, &in->base, qemu);
+}
+
+static void migrate_precondition(struct compute_vm_module *qemu, struct atl_request *request,
+                                 const Atoll__Qemu__V1__MigratePreconditionRequest *in)
+{
+    compute_vm_hooks.migrate_precondition(request, &in->base, qemu);
+}
+
+ATL_HANDLERS(qemu_v1_Qemu, struct compute_vm_module, .List = compute_vm_list, .Create = compute_vm_create,
+             .Delete = compute_vm_delete, .GetConfig_try = compute_vm_get_config,
+             .UpdateConfig = compute_vm_update, .UpdateConfigTask = compute_vm_update_task,
+             .GetPending_try = compute_vm_get_pending, .GetStatus = compute_vm_get_status,
+             .Start_try = handle_start, .Stop = handle_stop, .Shutdown = handle_shutdown,
+             .Reboot = handle_reboot, .Reset = handle_reset, .Suspend = handle_suspend,
+             .Resume = handle_resume, .Resize_try = compute_vm_resize, .Migrate = migrate,
+             .MigratePrecondition = migrate_precondition, .Agent_any = compute_vm_agent,
+             .AgentPing_any = compute_vm_agent, .AgentNetworkGetInterfaces_any = compute_vm_agent,
+             .AgentExec = compute_vm_agent_exec, .AgentExecStatus = compute_vm_agent_exec_status,
+             .AgentGetOsinfo_any = compute_vm_agent, .AgentShutdown_any = compute_vm_agent,
+             .Monitor_try = compute_vm_monitor);
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {
-    const struct atl_handler handlers[] = {
-        {"List", compute_vm_list},
-        {"Create", compute_vm_create},
-        {"Delete", compute_vm_delete},
-        {"GetConfig", compute_vm_get_config},
-        {"UpdateConfig", compute_vm_update},
-        {"UpdateConfigTask", compute_vm_update_task},
-        {"GetPending", compute_vm_get_pending},
-        {"GetStatus", compute_vm_get_status},
-        {"Start", handle_start},
-        {"Stop", handle_stop},
-        {"Shutdown", handle_shutdown},
-        {"Reboot", handle_reboot},
-        {"Reset", handle_reset},
-        {"Suspend", handle_suspend},
-        {"Resume", handle_resume},
-        {"Resize", compute_vm_resize},
-        {"Migrate", compute_vm_hooks.migrate},
-        {"MigratePrecondition", compute_vm_hooks.migrate_precondition},
-        {"Agent", compute_vm_agent},
-        {"AgentPing", compute_vm_agent},
-        {"AgentNetworkGetInterfaces", compute_vm_agent},
-        {"AgentExec", compute_vm_agent_exec},
-        {"AgentExecStatus", compute_vm_agent_exec_status},
-        {"AgentGetOsinfo", compute_vm_agent},
-        {"AgentShutdown", compute_vm_agent},
-        {"Monitor", compute_vm_monitor},
-    };
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Qemu, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Qemu, qemu);
     compute_vm_agent_serve(qemu);
     compute_vm_cloudinit_serve(qemu);
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_GuestIndex, indexes, ATL_COUNT(indexes), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_GuestIndex, qemu);
 }

@@ -4,6 +4,7 @@
 
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "bus/handlers.h"
 #include "pure/codec.h"
 #include "vm/exits.h"
 #include "vm/query.h"
@@ -83,11 +84,11 @@ static enum atl_code run_set_password(struct compute_query *query, struct atl_er
     return compute_query_call(query, "set-user-password", arguments, COMPUTE_AGENT_LONG_TIMEOUT_S, err);
 }
 
-static void set_user_password(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void set_user_password(struct compute_vm_module *qemu, struct atl_request *request,
+                              const Atoll__Qemu__V1__AgentSetUserPasswordRequest *in)
 {
     static const struct compute_query_type type = {.run = run_set_password, .reply = reply_result};
-    compute_query_begin(user, request, input,
-                        ((const Atoll__Qemu__V1__AgentSetUserPasswordRequest *)input)->vmid, &type);
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
 }
 
 /* --- exec --- */
@@ -130,11 +131,11 @@ static void reply_exec(struct atl_request *request, const struct compute_query *
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_agent_exec(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_agent_exec(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__AgentExecRequest *in)
 {
     static const struct compute_query_type type = {.run = run_exec, .reply = reply_exec};
-    compute_query_begin(user, request, input, ((const Atoll__Qemu__V1__AgentExecRequest *)input)->vmid,
-                        &type);
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
 }
 
 static char *get_output(struct atl_arena *arena, struct json_object *from, const char *name)
@@ -194,11 +195,11 @@ static void reply_exec_status(struct atl_request *request, const struct compute_
     json_object_put(value);
 }
 
-void compute_vm_agent_exec_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_agent_exec_status(struct compute_vm_module *qemu, struct atl_request *request,
+                                  const Atoll__Qemu__V1__AgentExecStatusRequest *in)
 {
     static const struct compute_query_type type = {.run = run_exec_status, .reply = reply_exec_status};
-    compute_query_begin(user, request, input, ((const Atoll__Qemu__V1__AgentExecStatusRequest *)input)->vmid,
-                        &type);
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
 }
 
 /* --- monitor --- */
@@ -220,47 +221,32 @@ static void reply_monitor(struct atl_request *request, const struct compute_quer
 }
 
 /* `code: true`: "info" and "help" are read-only. Other commands can access the files of the host. */
-void compute_vm_monitor(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_vm_monitor(struct compute_vm_module *qemu, struct atl_request *request,
+                                 const Atoll__Qemu__V1__MonitorRequest *in, struct atl_error *err)
 {
     static const struct compute_query_type type = {
         .run = run_monitor, .reply = reply_monitor, .is_monitor = true};
-    const Atoll__Qemu__V1__MonitorRequest *in = (const Atoll__Qemu__V1__MonitorRequest *)input;
-    struct atl_error error = {0};
     bool is_read_only = strcspn(in->command, " ") == 4 &&
                         (strncmp(in->command, "info", 4) == 0 || strncmp(in->command, "help", 4) == 0);
-    enum atl_code code =
-        strpbrk(in->command, "\r\n") != NULL
-            ? atl_fail(&error, ATL_E_INVALID, "command", "the command must be a single line")
-            : compute_vm_check_host_permission(user, request, !is_read_only, "command", &error);
-    if (code == ATL_OK)
-        compute_query_begin(user, request, input, in->vmid, &type);
-    else
-        atl_request_fail(request, &error, NULL);
+    if (strpbrk(in->command, "\r\n") != NULL)
+        return atl_fail(err, ATL_E_INVALID, "command", "the command must be a single line");
+    ATL_TRY(compute_vm_check_host_permission(qemu, request, !is_read_only, "command", err));
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
+    return ATL_OK;
 }
 
-static const struct atl_handler handlers[] = {
-    {"AgentInfo", compute_vm_agent},
-    {"AgentGetFsinfo", compute_vm_agent},
-    {"AgentGetHostName", compute_vm_agent},
-    {"AgentGetMemoryBlockInfo", compute_vm_agent},
-    {"AgentGetMemoryBlocks", compute_vm_agent},
-    {"AgentGetTime", compute_vm_agent},
-    {"AgentGetTimezone", compute_vm_agent},
-    {"AgentGetUsers", compute_vm_agent},
-    {"AgentGetVcpus", compute_vm_agent},
-    {"AgentFsfreezeFreeze", compute_vm_agent},
-    {"AgentFsfreezeStatus", compute_vm_agent},
-    {"AgentFsfreezeThaw", compute_vm_agent},
-    {"AgentFstrim", compute_vm_agent},
-    {"AgentSuspendDisk", compute_vm_agent},
-    {"AgentSuspendHybrid", compute_vm_agent},
-    {"AgentSuspendRam", compute_vm_agent},
-    {"AgentFileRead", compute_vm_agent_file_read},
-    {"AgentFileWrite", compute_vm_agent_file_write},
-    {"AgentSetUserPassword", set_user_password},
-};
+ATL_HANDLERS(qemu_v1_GuestAgent, struct compute_vm_module, .AgentInfo_any = compute_vm_agent,
+             .AgentGetFsinfo_any = compute_vm_agent, .AgentGetHostName_any = compute_vm_agent,
+             .AgentGetMemoryBlockInfo_any = compute_vm_agent, .AgentGetMemoryBlocks_any = compute_vm_agent,
+             .AgentGetTime_any = compute_vm_agent, .AgentGetTimezone_any = compute_vm_agent,
+             .AgentGetUsers_any = compute_vm_agent, .AgentGetVcpus_any = compute_vm_agent,
+             .AgentFsfreezeFreeze_any = compute_vm_agent, .AgentFsfreezeStatus_any = compute_vm_agent,
+             .AgentFsfreezeThaw_any = compute_vm_agent, .AgentFstrim_any = compute_vm_agent,
+             .AgentSuspendDisk_any = compute_vm_agent, .AgentSuspendHybrid_any = compute_vm_agent,
+             .AgentSuspendRam_any = compute_vm_agent, .AgentFileRead = compute_vm_agent_file_read,
+             .AgentFileWrite = compute_vm_agent_file_write, .AgentSetUserPassword = set_user_password);
 
 void compute_vm_agent_serve(struct compute_vm_module *qemu)
 {
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_GuestAgent, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_GuestAgent, qemu);
 }

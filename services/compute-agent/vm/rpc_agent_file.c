@@ -78,11 +78,11 @@ static void reply_read(struct atl_request *request, const struct compute_query *
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_agent_file_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_agent_file_read(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__AgentFileReadRequest *in)
 {
     static const struct compute_query_type type = {.run = run_read, .reply = reply_read};
-    compute_query_begin(user, request, input, ((const Atoll__Qemu__V1__AgentFileReadRequest *)input)->vmid,
-                        &type);
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
 }
 
 static enum atl_code run_write(struct compute_query *query, struct atl_error *err)
@@ -110,9 +110,9 @@ static void reply_write(struct atl_request *request, const struct compute_query 
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_agent_file_write(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_agent_file_write(struct compute_vm_module *qemu, struct atl_request *request,
+                                 const Atoll__Qemu__V1__AgentFileWriteRequest *in)
 {
     static const struct compute_query_type type = {.run = run_write, .reply = reply_write};
-    compute_query_begin(user, request, input, ((const Atoll__Qemu__V1__AgentFileWriteRequest *)input)->vmid,
-                        &type);
+    compute_query_begin(qemu, request, &in->base, in->vmid, &type);
 }

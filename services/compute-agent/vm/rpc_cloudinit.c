@@ -3,6 +3,7 @@
 
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "core/vm/cloudinit.h"
 #include "io/fs.h"
 #include "vm/task.h"
@@ -73,34 +74,35 @@ static void answer_pending(struct atl_request *request, const ProtobufCMessage *
     atl_request_reply(request, &reply.base);
 }
 
-static void list_pending(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_pending(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Qemu__V1__GuestRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__GuestRequest *)input)->vmid,
-                             answer_pending);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_pending);
 }
 
 /* It does nothing for a VM without a cloud-init drive: clients call it for every VM. */
-static void regenerate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void regenerate(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__GuestRequest *in)
 {
-    uint32_t vmid = ((const Atoll__Qemu__V1__GuestRequest *)input)->vmid;
+    uint32_t vmid = in->vmid;
     struct compute_file file;
-    if (!load_file(user, request, vmid, &file))
+    if (!load_file(qemu, request, vmid, &file))
         return;
-    Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(user, request, vmid, atl_request_arena(request));
+    Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, request, vmid, atl_request_arena(request));
     pb_qemu_work_set_regenerate(spec, true);
-    compute_vm_start_task_and_wait(user, request, spec, 0);
+    compute_vm_start_task_and_wait(qemu, request, spec, 0);
 }
 
 /* VM.Audit does not allow reading the password or the snippets. */
-static void dump(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void dump(struct compute_vm_module *qemu, struct atl_request *request,
+                 const Atoll__Qemu__V1__CloudinitDumpRequest *in)
 {
     static const char *const roles[COMPUTE_CLOUDINIT_FILES] = {"user", "network", "meta", "vendor"};
-    const Atoll__Qemu__V1__CloudinitDumpRequest *in = (const Atoll__Qemu__V1__CloudinitDumpRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_cloudinit_info info = {.vmid = in->vmid};
     struct compute_cloudinit drive;
     struct compute_file file;
-    if (!load_file(user, request, in->vmid, &file))
+    if (!load_file(qemu, request, in->vmid, &file))
         return;
     Atoll__Qemu__V1__Config *config = file.main->config;
     bool shows_password = strcmp(in->type, "user") == 0 || compute_is_windows(config);
@@ -116,9 +118,10 @@ static void dump(struct atl_request *request, const ProtobufCMessage *input, voi
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(qemu_v1_Cloudinit, struct compute_vm_module, .CloudinitPending = list_pending,
+             .CloudinitUpdate = regenerate, .CloudinitDump = dump);
+
 void compute_vm_cloudinit_serve(struct compute_vm_module *qemu)
 {
-    static const struct atl_handler handlers[] = {
-        {"CloudinitPending", list_pending}, {"CloudinitUpdate", regenerate}, {"CloudinitDump", dump}};
-    atl_bus_serve(qemu->compute->bus, &atl_svc_qemu_v1_Cloudinit, handlers, ATL_COUNT(handlers), qemu);
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Cloudinit, qemu);
 }

@@ -284,13 +284,13 @@ void compute_vm_create_new(struct compute_vm_module *qemu, struct atl_request *r
     compute_vm_look_up_other_volumes(qemu, request, create_op->config, awaited, check_storages, create_op);
 }
 
-void compute_vm_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_create(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__CreateRequest *in)
 {
-    const Atoll__Qemu__V1__CreateRequest *in = (const Atoll__Qemu__V1__CreateRequest *)input;
     if (in->archive != NULL)
-        compute_vm_hooks.restore(user, request, in);
+        compute_vm_hooks.restore(qemu, request, in);
     else
-        compute_vm_create_new(user, request, in, NULL);
+        compute_vm_create_new(qemu, request, in, NULL);
 }
 
 /* --- delete, resize --- */
@@ -340,10 +340,10 @@ static void answer_delete(struct atl_request *request, const ProtobufCMessage *i
                        atl_arena_format(atl_request_arena(request), "%" PRIu32, in->vmid), &spec->base);
 }
 
-void compute_vm_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_delete(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__DeleteRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__DeleteRequest *)input)->vmid,
-                             answer_delete);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_delete);
 }
 
 static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_request *request,
@@ -376,16 +376,12 @@ static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_req
     return ATL_OK;
 }
 
-void compute_vm_resize(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_vm_resize(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__ResizeRequest *in, struct atl_error *err)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Qemu__V1__ResizeRequest *in = (const Atoll__Qemu__V1__ResizeRequest *)input;
     Atoll__Qemu__V1__Work *spec = NULL;
-    struct atl_error error = {0};
-    if (check_resize(qemu, request, in, &spec, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(check_resize(qemu, request, in, &spec, err));
     compute_task_reply(qemu->compute, request, "resize",
                        atl_arena_format(atl_request_arena(request), "%" PRIu32, in->vmid), &spec->base);
+    return ATL_OK;
 }

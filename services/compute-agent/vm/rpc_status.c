@@ -158,13 +158,13 @@ static void answer_list(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_list(struct compute_vm_module *qemu, struct atl_request *request,
+                     const Atoll__Qemu__V1__ListRequest *in)
 {
-    struct compute_vm_module *qemu = user;
     if (atl_clock_monotonic() < qemu->powered_until)
-        compute_vm_refresh_state(qemu, request, input, qemu->powered_vmid, answer_list);
+        compute_vm_refresh_state(qemu, request, &in->base, qemu->powered_vmid, answer_list);
     else
-        answer_list(request, input, user);
+        answer_list(request, &in->base, qemu);
 }
 
 static void status_counters(const struct view *view, Atoll__Qemu__V1__GetStatusReply *reply)
@@ -252,31 +252,26 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     atl_request_reply(request, &reply.base);
 }
 
-void compute_vm_get_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_get_status(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__GetStatusRequest *in)
 {
-    compute_vm_refresh_state(user, request, input, ((const Atoll__Qemu__V1__GetStatusRequest *)input)->vmid,
-                             answer_get_status);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_get_status);
 }
 
-void compute_vm_get_config(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_request *request,
+                                    const Atoll__Qemu__V1__GetConfigRequest *in, struct atl_error *err)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Qemu__V1__GetConfigRequest *in = (const Atoll__Qemu__V1__GetConfigRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_file *text = NULL;
     struct compute_file file;
-    struct atl_error error = {0};
     char digest[ATL_DIGEST_SIZE];
     compute_warn_about_file(qemu->compute, request, in->vmid, NULL);
-    enum atl_code code = compute_vm_load_config(qemu, in->vmid, arena, &file, &text, &error);
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, &text, err));
     bool of_snapshot = in->snapshot != NULL && in->snapshot[0] != '\0';
-    if (code == ATL_OK && of_snapshot) {
-        file.main = compute_vm_find_settings(&file, in->snapshot, false, &error);
-        code = file.main != NULL ? ATL_OK : ATL_E_ABSENT;
-    }
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
+    if (of_snapshot) {
+        file.main = compute_vm_find_settings(&file, in->snapshot, false, err);
+        if (file.main == NULL)
+            return ATL_E_ABSENT;
     }
     atl_digest(text->bytes, text->size, digest);
     Atoll__Qemu__V1__GetConfigReply reply = pb_qemu_get_config_reply();
@@ -293,7 +288,7 @@ void compute_vm_get_config(struct atl_request *request, const ProtobufCMessage *
         notes[--end] = '\0';
     reply.state = file.main->state;
     reply.digest = digest;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_arena *arena, const char *key,
@@ -311,19 +306,14 @@ static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_aren
     reply->entry[reply->n_entry++] = entry;
 }
 
-void compute_vm_get_pending(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_vm_get_pending(struct compute_vm_module *qemu, struct atl_request *request,
+                                     const Atoll__Qemu__V1__GetPendingRequest *in, struct atl_error *err)
 {
-    struct compute_vm_module *qemu = user;
-    const Atoll__Qemu__V1__GetPendingRequest *in = (const Atoll__Qemu__V1__GetPendingRequest *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_file file;
-    struct atl_error error = {0};
     const struct atl_file *text = NULL;
     compute_warn_about_file(qemu->compute, request, in->vmid, NULL);
-    if (compute_vm_load_config(qemu, in->vmid, arena, &file, &text, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, &text, err));
     size_t now_count = 0;
     size_t next_count = 0;
     const struct compute_setting *now = compute_settings(file.main->config, arena, &now_count);
@@ -347,5 +337,5 @@ void compute_vm_get_pending(struct atl_request *request, const ProtobufCMessage 
     char digest[ATL_DIGEST_SIZE];
     atl_digest(text->bytes, text->size, digest);
     pending_add(&reply, arena, "digest", digest, NULL, false);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }

@@ -327,10 +327,10 @@ static void answer_update(struct atl_request *request, const ProtobufCMessage *i
     begin_update(&update);
 }
 
-void compute_vm_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_update(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__UpdateConfigRequest *in)
 {
-    compute_vm_refresh_state(user, request, input,
-                             ((const Atoll__Qemu__V1__UpdateConfigRequest *)input)->vmid, answer_update);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_update);
 }
 
 static void answer_update_task(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -343,9 +343,8 @@ static void answer_update_task(struct atl_request *request, const ProtobufCMessa
     begin_update(&update);
 }
 
-void compute_vm_update_task(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_vm_update_task(struct compute_vm_module *qemu, struct atl_request *request,
+                            const Atoll__Qemu__V1__UpdateConfigTaskRequest *in)
 {
-    compute_vm_refresh_state(user, request, input,
-                             ((const Atoll__Qemu__V1__UpdateConfigTaskRequest *)input)->vmid,
-                             answer_update_task);
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_update_task);
 }

@@ -3,6 +3,7 @@
 #define COMPUTE_VM_VM_H
 
 #include "atoll/image/v1/work.pb-c.h"
+#include "atoll/qemu/v1/guest.atl.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "atoll/qemu/v1/work.pb-c.h"
 #include "compute.h"
@@ -155,11 +156,35 @@ void compute_vm_start_task_and_wait(struct compute_vm_module *qemu, struct atl_r
 void compute_vm_wait_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
 void compute_vm_waits_free(struct compute_vm_module *qemu);
 
-atl_handler_fn compute_vm_list, compute_vm_get_status, compute_vm_get_config, compute_vm_get_pending;
-atl_handler_fn compute_vm_update, compute_vm_update_task, compute_vm_create, compute_vm_delete,
-    compute_vm_resize;
-atl_handler_fn compute_vm_agent, compute_vm_agent_file_read, compute_vm_agent_file_write;
-atl_handler_fn compute_vm_agent_exec, compute_vm_agent_exec_status, compute_vm_monitor;
+void compute_vm_list(struct compute_vm_module *qemu, struct atl_request *request,
+                     const Atoll__Qemu__V1__ListRequest *in);
+void compute_vm_get_status(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__GetStatusRequest *in);
+enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_request *request,
+                                    const Atoll__Qemu__V1__GetConfigRequest *in, struct atl_error *err);
+enum atl_code compute_vm_get_pending(struct compute_vm_module *qemu, struct atl_request *request,
+                                     const Atoll__Qemu__V1__GetPendingRequest *in, struct atl_error *err);
+void compute_vm_update(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__UpdateConfigRequest *in);
+void compute_vm_update_task(struct compute_vm_module *qemu, struct atl_request *request,
+                            const Atoll__Qemu__V1__UpdateConfigTaskRequest *in);
+void compute_vm_create(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__CreateRequest *in);
+void compute_vm_delete(struct compute_vm_module *qemu, struct atl_request *request,
+                       const Atoll__Qemu__V1__DeleteRequest *in);
+enum atl_code compute_vm_resize(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__ResizeRequest *in, struct atl_error *err);
+void compute_vm_agent_file_read(struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__AgentFileReadRequest *in);
+void compute_vm_agent_file_write(struct compute_vm_module *qemu, struct atl_request *request,
+                                 const Atoll__Qemu__V1__AgentFileWriteRequest *in);
+atl_handler_fn compute_vm_agent;
+void compute_vm_agent_exec(struct compute_vm_module *qemu, struct atl_request *request,
+                           const Atoll__Qemu__V1__AgentExecRequest *in);
+void compute_vm_agent_exec_status(struct compute_vm_module *qemu, struct atl_request *request,
+                                  const Atoll__Qemu__V1__AgentExecStatusRequest *in);
+enum atl_code compute_vm_monitor(struct compute_vm_module *qemu, struct atl_request *request,
+                                 const Atoll__Qemu__V1__MonitorRequest *in, struct atl_error *err);
 
 /* Start with `migratedfrom`: asks that node to migrate the running guest here, and answers with its task. */
 atl_handler_fn compute_vm_pull;

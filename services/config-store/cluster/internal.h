@@ -74,9 +74,13 @@ struct config_op config_cluster_conf_op(const struct config_corosync *conf, stru
 struct config_compare config_cluster_unchanged(const struct config_cluster *cluster, const char *path);
 
 /* cluster/join/rpc_admit.c: admission of a node. */
-atl_handler_fn config_handle_add_node;
-atl_handler_fn config_handle_admit_node;
-atl_handler_fn config_handle_make_join_token;
+void config_handle_add_node(struct config_service *config, struct atl_request *request,
+                            const Atoll__Cluster__V1__AddNodeRequest *params);
+void config_handle_admit_node(struct config_service *config, struct atl_request *request,
+                              const Atoll__Cluster__V1__AdmitNodeRequest *params);
+enum atl_code config_handle_make_join_token(struct config_service *config, struct atl_request *request,
+                                            const Atoll__Cluster__V1__MakeJoinTokenRequest *params,
+                                            struct atl_error *err);
 /* cluster/join/token.c: join tokens. */
 struct config_token {
     const char *name;
@@ -108,17 +112,32 @@ void config_token_create(struct config_service *config, struct atl_request *requ
 /* Returns the certificate fingerprint of a node's gateway (borrowed), or NULL if it is unknown. */
 const char *config_fingerprint_of(struct config_service *config, const char *node);
 /* cluster/join/rpc_associate.c */
-atl_handler_fn config_handle_list_associates;
-atl_handler_fn config_handle_add_associate;
-atl_handler_fn config_handle_admit_associate;
-atl_handler_fn config_handle_remove_associate;
+void config_handle_list_associates(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Cluster__V1__ListAssociatesRequest *in);
+enum atl_code config_handle_add_associate(struct config_service *config, struct atl_request *request,
+                                          const Atoll__Cluster__V1__AddAssociateRequest *params,
+                                          struct atl_error *err);
+void config_handle_admit_associate(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Cluster__V1__AdmitAssociateRequest *in);
+enum atl_code config_handle_remove_associate(struct config_service *config, struct atl_request *request,
+                                             const Atoll__Cluster__V1__RemoveAssociateRequest *params,
+                                             struct atl_error *err);
 bool config_is_associate(const struct config_cluster *cluster, const char *name);
 /* cluster/witness/rpc_witness.c */
-atl_handler_fn config_handle_get_qdevice;
-atl_handler_fn config_handle_add_witness;
-atl_handler_fn config_handle_remove_witness;
-atl_handler_fn config_handle_sync_witness;
-atl_handler_fn config_handle_admit_witness; /* cluster/join/rpc_admit.c */
+void config_handle_get_qdevice(struct config_service *config, struct atl_request *request,
+                               const Atoll__Cluster__V1__GetQdeviceRequest *in);
+enum atl_code config_handle_add_witness(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Cluster__V1__AddWitnessRequest *params,
+                                        struct atl_error *err);
+enum atl_code config_handle_remove_witness(struct config_service *config, struct atl_request *request,
+                                           const Atoll__Cluster__V1__RemoveWitnessRequest *in,
+                                           struct atl_error *err);
+enum atl_code config_handle_sync_witness(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Cluster__V1__SyncWitnessRequest *in,
+                                         struct atl_error *err);
+void config_handle_admit_witness(
+    struct config_service *config, struct atl_request *request,
+    const Atoll__Cluster__V1__AdmitWitnessRequest *params); /* cluster/join/rpc_admit.c */
 /*
  * Errors: ATL_E_INVALID "address"; ATL_E_STATE this cluster cannot use a witness; ATL_E_EXISTS it has another
  * witness.
@@ -137,19 +156,27 @@ size_t config_witness_gateways(struct config_service *config, const struct confi
 /* Removes a witness that the cluster no longer needs. */
 void config_witness_tick(struct config_cluster *cluster);
 /* rpc_remove.c */
-atl_handler_fn config_handle_remove_node;
-atl_handler_fn config_handle_take_out;
+void config_handle_remove_node(struct config_service *config, struct atl_request *request,
+                               const Atoll__Cluster__V1__RemoveNodeRequest *params);
+enum atl_code config_handle_take_out(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Cluster__V1__TakeOutRequest *in, struct atl_error *err);
 /* rpc_stranded.c */
-atl_handler_fn config_handle_move_guest;
-atl_handler_fn config_handle_forget_guest;
+void config_handle_move_guest(struct config_service *config, struct atl_request *request,
+                              const Atoll__Cluster__V1__MoveGuestRequest *in);
+void config_handle_forget_guest(struct config_service *config, struct atl_request *request,
+                                const Atoll__Cluster__V1__ForgetGuestRequest *in);
 /* report.c: publishes config-store's tasks in /cluster/tasks of all nodes. */
 struct config_report *config_report_new(struct config_service *config);
 void config_report_free(struct config_report **report);
 void config_report_task(struct config_report *report, const struct atl_task_info *info);
 /* rpc_expected.c */
-atl_handler_fn config_handle_expected;
+enum atl_code config_handle_expected(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Cluster__V1__SetExpectedRequest *params,
+                                     struct atl_error *err);
 /* rpc_leave.c */
-atl_handler_fn config_handle_leave;
+enum atl_code config_handle_leave(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Cluster__V1__LeaveClusterRequest *params,
+                                  struct atl_error *err);
 /* Makes the node standalone and restarts config-store. `why` ends in "cluster"; the log appends its name. */
 void config_cluster_leave(struct config_cluster *cluster, const char *why);
 /* cluster/secrets/secret_exchange.c */

@@ -5,6 +5,7 @@
 
 #include "atoll/cluster/v1/config.msg.h"
 #include "atoll/cluster/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "cluster/internal.h"
 #include "core/cluster/backup.h"
 #include "task/request.h"
@@ -70,17 +71,13 @@ static enum atl_code require_standalone(const struct config_service *config, str
     return ATL_OK;
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_create(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Cluster__V1__CreateClusterRequest *params,
+                                   struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__CreateClusterRequest *params = (const void *)input;
     const char *links[CONFIG_LINKS_MAX] = {NULL};
-    struct atl_error error = {0};
-    if (require_standalone(config, &error) != ATL_OK ||
-        config_links_read(params->link, params->n_link, links, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(require_standalone(config, err));
+    ATL_TRY(config_links_read(params->link, params->n_link, links, err));
     Atoll__Cluster__V1__ClusterWork *spec = new_spec(config, links, atl_request_arena(request));
     spec->cluster = params->clustername;
     spec->has_nodeid = params->has_nodeid;
@@ -90,6 +87,7 @@ static void handle_create(struct atl_request *request, const ProtobufCMessage *i
     pb_cluster_cluster_work_set_token_coefficient(
         spec, params->has_token_coefficient ? params->token_coefficient : CONFIG_TOKEN_COEFFICIENT_MS);
     begin_task(config, request, "clustercreate", spec);
+    return ATL_OK;
 }
 
 static char *guest_ids(struct config_service *config, struct atl_arena *arena)
@@ -148,28 +146,29 @@ static char *endpoint_of(const char *host, const char *fallback_port, struct atl
     return atl_arena_format(arena, bare_six ? "[%s]:%s" : "%s:%s", host, fallback_port);
 }
 
-static void handle_join(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_join(struct config_service *config, struct atl_request *request,
+                        const Atoll__Cluster__V1__JoinClusterRequest *params)
 {
-    const Atoll__Cluster__V1__JoinClusterRequest *params = (const void *)input;
     const struct join_options common = {.link = params->link,
                                         .n_link = params->n_link,
                                         .has_nodeid = params->has_nodeid,
                                         .nodeid = params->nodeid,
                                         .has_votes = params->has_votes,
                                         .votes = params->votes};
-    Atoll__Cluster__V1__ClusterWork *spec = new_join_spec(user, request, &common);
+    Atoll__Cluster__V1__ClusterWork *spec = new_join_spec(config, request, &common);
     if (spec == NULL)
         return;
     spec->endpoint = endpoint_of(params->hostname, "8006", atl_request_arena(request));
     spec->fingerprint = params->fingerprint;
     pb_cluster_cluster_work_set_username(spec, params->username != NULL ? params->username : "root@pam");
     spec->password = params->password;
-    begin_task(user, request, "clusterjoin", spec);
+    begin_task(config, request, "clusterjoin", spec);
 }
 
-static void handle_join_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_join_token(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Cluster__V1__JoinWithTokenRequest *params,
+                                       struct atl_error *err)
 {
-    const Atoll__Cluster__V1__JoinWithTokenRequest *params = (const void *)input;
     const struct join_options common = {.link = params->link,
                                         .n_link = params->n_link,
                                         .has_nodeid = params->has_nodeid,
@@ -177,19 +176,16 @@ static void handle_join_token(struct atl_request *request, const ProtobufCMessag
                                         .has_votes = params->has_votes,
                                         .votes = params->votes};
     struct config_join_token token;
-    struct atl_error error = {0};
-    if (config_join_token_read(params->token, &token, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    Atoll__Cluster__V1__ClusterWork *spec = new_join_spec(user, request, &common);
+    ATL_TRY(config_join_token_read(params->token, &token, err));
+    Atoll__Cluster__V1__ClusterWork *spec = new_join_spec(config, request, &common);
     if (spec == NULL)
-        return;
+        return ATL_OK;
     spec->endpoint =
         endpoint_of(params->hostname, strrchr(token.endpoint, ':') + 1, atl_request_arena(request));
     spec->fingerprint = token.fingerprint;
     spec->secret = token.secret;
-    begin_task(user, request, "clusterjoin", spec);
+    begin_task(config, request, "clusterjoin", spec);
+    return ATL_OK;
 }
 
 /* Starts a backup or restore task. */
@@ -206,24 +202,24 @@ static void begin_file_task(struct config_service *config, struct atl_request *r
     begin_task(config, request, type, spec);
 }
 
-static void handle_backup(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_backup(struct config_service *config, struct atl_request *request,
+                          const Atoll__Cluster__V1__BackupTreeRequest *in)
 {
-    begin_file_task(user, request, "clusterbackup",
-                    ((const Atoll__Cluster__V1__BackupTreeRequest *)input)->file);
+    begin_file_task(config, request, "clusterbackup", in->file);
 }
 
-static void handle_restore(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_restore(struct config_service *config, struct atl_request *request,
+                           const Atoll__Cluster__V1__RestoreTreeRequest *in)
 {
-    begin_file_task(user, request, "clusterrestore",
-                    ((const Atoll__Cluster__V1__RestoreTreeRequest *)input)->file);
+    begin_file_task(config, request, "clusterrestore", in->file);
 }
 
 /* --- reading --- */
 
-static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_index(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__ListConfigRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)config, (void)in;
     static const char *const names[] = {"apiversion", "associates", "backup",  "join",  "leave",
                                         "nodes",      "qdevice",    "restore", "token", "totem"};
     struct atl_arena *arena = atl_request_arena(request);
@@ -237,10 +233,10 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_nodes(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_nodes(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__ListConfigNodesRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
@@ -276,10 +272,10 @@ static Atoll__Cluster__V1__GetTotemReply *build_totem(const struct config_corosy
     return reply;
 }
 
-static void handle_totem(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_totem(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__GetTotemRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
@@ -287,10 +283,10 @@ static void handle_totem(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &build_totem(&conf, arena)->base);
 }
 
-static void handle_api_version(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_api_version(struct config_service *config, struct atl_request *request,
+                               const Atoll__Cluster__V1__GetApiVersionRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)config, (void)in;
     Atoll__Cluster__V1__GetApiVersionReply reply = pb_cluster_get_api_version_reply();
     pb_cluster_get_api_version_reply_set_version(&reply, API_VERSION);
     atl_request_reply(request, &reply.base);
@@ -324,23 +320,17 @@ static Atoll__Cluster__V1__JoinNodeRow *join_row(struct config_service *config,
     return row;
 }
 
-static void handle_join_info(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_join_info(struct config_service *config, struct atl_request *request,
+                                      const Atoll__Cluster__V1__GetJoinInfoRequest *params,
+                                      struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__GetJoinInfoRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf;
-    struct atl_error error = {0};
     Atoll__Cluster__V1__GetJoinInfoReply reply = pb_cluster_get_join_info_reply();
-    if (config_cluster_conf(config->cluster, arena, &conf, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(config_cluster_conf(config->cluster, arena, &conf, err));
     const char *preferred = params->node != NULL ? params->node : config->program->node;
-    if (config_corosync_find(&conf, preferred) == NULL) {
-        config_refuse(request, ATL_E_INVALID, "node", "node '%s' is not in the cluster", preferred);
-        return;
-    }
+    if (config_corosync_find(&conf, preferred) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "node", "node '%s' is not in the cluster", preferred);
     reply.preferred_node = atl_arena_strdup(arena, preferred);
     reply.config_digest =
         digest_of(config_tree_get(config_store_ahead(config->store), CONFIG_COROSYNC_CONF), arena);
@@ -348,40 +338,26 @@ static void handle_join_info(struct atl_request *request, const ProtobufCMessage
     reply.nodelist = atl_arena_array(arena, Atoll__Cluster__V1__JoinNodeRow *, conf.count + 1);
     for (size_t i = 0; i < conf.count; i++)
         reply.nodelist[reply.n_nodelist++] = join_row(config, &conf.nodes[i], arena);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(cluster_v1_ClusterConfig, struct config_service, .ListConfig = handle_index,
+             .CreateCluster_try = handle_create, .ListConfigNodes = handle_nodes,
+             .AddNode = config_handle_add_node, .AdmitNode = config_handle_admit_node,
+             .RemoveNode = config_handle_remove_node, .MoveGuest = config_handle_move_guest,
+             .ForgetGuest = config_handle_forget_guest, .LeaveCluster_try = config_handle_leave,
+             .SetExpected_try = config_handle_expected, .GetJoinInfo_try = handle_join_info,
+             .JoinCluster = handle_join, .JoinWithToken_try = handle_join_token,
+             .MakeJoinToken_try = config_handle_make_join_token, .BackupTree = handle_backup,
+             .RestoreTree = handle_restore, .GetTotem = handle_totem, .GetQdevice = config_handle_get_qdevice,
+             .AddWitness_try = config_handle_add_witness, .RemoveWitness_try = config_handle_remove_witness,
+             .AdmitWitness = config_handle_admit_witness, .SyncWitness_try = config_handle_sync_witness,
+             .ListAssociates = config_handle_list_associates, .AddAssociate_try = config_handle_add_associate,
+             .AdmitAssociate = config_handle_admit_associate,
+             .RemoveAssociate_try = config_handle_remove_associate, .GetApiVersion = handle_api_version);
 
 void config_serve_cluster_config(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListConfig", handle_index},
-        {"CreateCluster", handle_create},
-        {"ListConfigNodes", handle_nodes},
-        {"AddNode", config_handle_add_node},
-        {"AdmitNode", config_handle_admit_node},
-        {"RemoveNode", config_handle_remove_node},
-        {"MoveGuest", config_handle_move_guest},
-        {"ForgetGuest", config_handle_forget_guest},
-        {"LeaveCluster", config_handle_leave},
-        {"SetExpected", config_handle_expected},
-        {"GetJoinInfo", handle_join_info},
-        {"JoinCluster", handle_join},
-        {"JoinWithToken", handle_join_token},
-        {"MakeJoinToken", config_handle_make_join_token},
-        {"BackupTree", handle_backup},
-        {"RestoreTree", handle_restore},
-        {"GetTotem", handle_totem},
-        {"GetQdevice", config_handle_get_qdevice},
-        {"AddWitness", config_handle_add_witness},
-        {"RemoveWitness", config_handle_remove_witness},
-        {"AdmitWitness", config_handle_admit_witness},
-        {"SyncWitness", config_handle_sync_witness},
-        {"ListAssociates", config_handle_list_associates},
-        {"AddAssociate", config_handle_add_associate},
-        {"AdmitAssociate", config_handle_admit_associate},
-        {"RemoveAssociate", config_handle_remove_associate},
-        {"GetApiVersion", handle_api_version},
-    };
-    atl_bus_serve(config->bus, &atl_svc_cluster_v1_ClusterConfig, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, cluster_v1_ClusterConfig, config);
     config_serve_peers(config);
 }

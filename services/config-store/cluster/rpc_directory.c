@@ -3,6 +3,7 @@
 
 #include "atoll/store/v1/directory.msg.h"
 #include "bus/directory.h"
+#include "bus/handlers.h"
 #include "config.h"
 #include "pure/codec.h"
 #include "tree/retry.h"
@@ -117,18 +118,13 @@ static bool attempt_announce(void *user)
     return true;
 }
 
-static void handle_announce(struct atl_request *request, const ProtobufCMessage *message, void *user)
+static enum atl_code handle_announce(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Store__V1__AnnounceRequest *input, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__AnnounceRequest *input = (const void *)message;
-    if (atl_request_principal(request)->node != NULL) {
-        config_refuse(request, ATL_E_DENIED, NULL, "a service must announce its key on its own node");
-        return;
-    }
-    if (input->public_key.len != ATL_BUS_KEY_SIZE) {
-        config_refuse(request, ATL_E_INVALID, "public_key", "a key must have %d bytes", ATL_BUS_KEY_SIZE);
-        return;
-    }
+    if (atl_request_principal(request)->node != NULL)
+        return atl_fail(err, ATL_E_DENIED, NULL, "a service must announce its key on its own node");
+    if (input->public_key.len != ATL_BUS_KEY_SIZE)
+        return atl_fail(err, ATL_E_INVALID, "public_key", "a key must have %d bytes", ATL_BUS_KEY_SIZE);
     struct announce_op *announce_op = atl_arena_new(atl_request_arena(request), struct announce_op);
     *announce_op = (struct announce_op){.config = config, .request = request, .input = input};
     announce_op->retry = (struct config_retry){.store = config->store,
@@ -139,6 +135,7 @@ static void handle_announce(struct atl_request *request, const ProtobufCMessage 
                                                .is_idempotent = true,
                                                .user = announce_op};
     config_retry_run(&announce_op->retry);
+    return ATL_OK;
 }
 
 static void add_record(Atoll__Store__V1__LookReply *reply, const struct config_file *file,
@@ -159,18 +156,16 @@ static bool is_associate(const struct config_service *config, const char *node)
     return record != NULL && record->associate;
 }
 
-static void handle_look(struct atl_request *request, const ProtobufCMessage *message, void *user)
+static enum atl_code handle_look(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Store__V1__LookRequest *in, struct atl_error *err)
 {
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_tree *tree = config_store_tree(config->store);
     const char *own = atl_arena_format(arena, ATL_DIRECTORY_PREFIX "%s", config->program->node);
-    (void)message;
     const char *from = atl_request_principal(request)->node;
-    if ((from != NULL && !is_associate(config, from)) || config_tree_get(tree, own) == NULL) {
-        config_refuse(request, ATL_E_DENIED, NULL, "node '%s' is not in a cluster", config->program->node);
-        return;
-    }
+    if ((from != NULL && !is_associate(config, from)) || config_tree_get(tree, own) == NULL)
+        return atl_fail(err, ATL_E_DENIED, NULL, "node '%s' is not in a cluster", config->program->node);
     Atoll__Store__V1__LookReply reply = pb_store_look_reply();
     reply.record = atl_arena_array(arena, Atoll__Store__V1__LookReply__Record *, ATL_DIRECTORY_NODES);
     for (size_t at = config_tree_seek(tree, ATL_DIRECTORY_PREFIX);
@@ -178,11 +173,13 @@ static void handle_look(struct atl_request *request, const ProtobufCMessage *mes
          strncmp(tree->files[at]->path, ATL_DIRECTORY_PREFIX, strlen(ATL_DIRECTORY_PREFIX)) == 0;
          at++)
         add_record(&reply, tree->files[at], arena);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(store_v1_Directory, struct config_service, .Announce_try = handle_announce,
+             .Look_try = handle_look);
 
 void config_serve_directory(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {{"Announce", handle_announce}, {"Look", handle_look}};
-    atl_bus_serve(config->bus, &atl_svc_store_v1_Directory, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, store_v1_Directory, config);
 }

@@ -16,21 +16,16 @@ static void on_end(const struct atl_process_end *end, void *user)
         config_reply_nothing(request);
 }
 
-void config_handle_expected(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_expected(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Cluster__V1__SetExpectedRequest *params,
+                                     struct atl_error *err)
 {
-    struct config_service *config = user;
     struct config_cluster *cluster = config->cluster;
-    struct atl_error error = {0};
-    const Atoll__Cluster__V1__SetExpectedRequest *params = (const void *)input;
-    if (config_cluster_membership(cluster) == NULL) {
-        config_refuse(request, ATL_E_STATE, NULL, "this node is not in a cluster");
-        return;
-    }
-    if (cluster->expected_request != NULL) {
-        config_refuse(request, ATL_E_UNAVAILABLE, NULL,
-                      "another request is setting the expected votes - try again");
-        return;
-    }
+    if (config_cluster_membership(cluster) == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is not in a cluster");
+    if (cluster->expected_request != NULL)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
+                        "another request is setting the expected votes - try again");
     bool writable = true;
     (void)config_store_age(config->store, &writable);
     if (!writable)
@@ -39,8 +34,7 @@ void config_handle_expected(struct atl_request *request, const ProtobufCMessage 
     const char *votes = atl_arena_format(atl_request_arena(request), "%u", params->expected);
     const char *const argv[] = {"corosync-quorumtool", "-e", votes, NULL};
     const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = LIMIT};
-    if (atl_process_start(config->loop, &options, on_end, cluster, &cluster->expected, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        cluster->expected_request = request;
+    ATL_TRY(atl_process_start(config->loop, &options, on_end, cluster, &cluster->expected, err));
+    cluster->expected_request = request;
+    return ATL_OK;
 }

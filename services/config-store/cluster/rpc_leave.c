@@ -74,35 +74,30 @@ static const char *find_online_peer(const struct config_cluster *cluster)
     return NULL;
 }
 
-void config_handle_leave(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_leave(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Cluster__V1__LeaveClusterRequest *params,
+                                  struct atl_error *err)
 {
-    struct config_service *config = user;
     struct config_cluster *cluster = config->cluster;
-    const Atoll__Cluster__V1__LeaveClusterRequest *params = (const void *)input;
-    if (config_cluster_membership(cluster) == NULL || cluster->has_left) {
-        config_refuse(request, ATL_E_STATE, NULL, "this node is not in a cluster");
-        return;
-    }
-    if (cluster->leave_request != NULL) {
-        config_refuse(request, ATL_E_STATE, NULL, "this node is already leaving");
-        return;
-    }
+    if (config_cluster_membership(cluster) == NULL || cluster->has_left)
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is not in a cluster");
+    if (cluster->leave_request != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is already leaving");
     if (params->has_force && params->force) {
         atl_request_warn(request, "the configuration of this node is empty now; its guests keep their disks "
                                   "and keep running, and 'atoll cluster restore' loads a backup");
         cluster->leave_request = request;
         config_cluster_leave(cluster, "an administrator took this node out of cluster");
-        return;
+        return ATL_OK;
     }
     const char *other = find_online_peer(cluster);
-    if (other == NULL) {
-        config_refuse(request, ATL_E_STATE, NULL,
-                      "no other node is online to remove this one; add --force 1 to leave anyway");
-        return;
-    }
+    if (other == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "no other node is online to remove this one; add --force 1 to leave anyway");
     cluster->leave_request = request;
     Atoll__Cluster__V1__TakeOutRequest take = pb_cluster_take_out_request();
     const struct atl_call_options options = {.deadline = CALL_DEADLINE, .node = other};
     (void)atl_bus_call(config->bus, &atl_rpc_cluster_v1_Peers_TakeOut, &take.base, &options, on_removal_reply,
                        cluster);
+    return ATL_OK;
 }

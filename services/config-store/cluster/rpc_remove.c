@@ -168,10 +168,9 @@ static void start_removal(const struct removal *params)
                         removal);
 }
 
-void config_handle_remove_node(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_remove_node(struct config_service *config, struct atl_request *request,
+                               const Atoll__Cluster__V1__RemoveNodeRequest *params)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__RemoveNodeRequest *params = (const void *)input;
     start_removal(&(const struct removal){.cluster = config->cluster,
                                           .request = request,
                                           .arena = atl_request_arena(request),
@@ -179,18 +178,17 @@ void config_handle_remove_node(struct atl_request *request, const ProtobufCMessa
                                           .force = params->has_force && params->force});
 }
 
-void config_handle_take_out(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_take_out(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Cluster__V1__TakeOutRequest *in, struct atl_error *err)
 {
-    struct config_service *config = user;
+    (void)in;
     const char *node = atl_request_principal(request)->node;
-    (void)input;
-    if (node == NULL) {
-        config_refuse(request, ATL_E_DENIED, NULL, "only other nodes of the cluster may call this method");
-        return;
-    }
+    if (node == NULL)
+        return atl_fail(err, ATL_E_DENIED, NULL, "only other nodes of the cluster may call this method");
     start_removal(&(const struct removal){.cluster = config->cluster,
                                           .request = request,
                                           .arena = atl_request_arena(request),
                                           .node = node,
                                           .is_own_request = true});
+    return ATL_OK;
 }

@@ -57,12 +57,14 @@ static bool forget_guest(struct config_edit *edit, const void *input)
     return config_edit_finish_users(edit);
 }
 
-void config_handle_move_guest(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_move_guest(struct config_service *config, struct atl_request *request,
+                              const Atoll__Cluster__V1__MoveGuestRequest *in)
 {
-    config_edit_run(user, request, move_guest, input);
+    config_edit_run(config, request, move_guest, &in->base);
 }
 
-void config_handle_forget_guest(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_forget_guest(struct config_service *config, struct atl_request *request,
+                                const Atoll__Cluster__V1__ForgetGuestRequest *in)
 {
-    config_edit_run(user, request, forget_guest, input);
+    config_edit_run(config, request, forget_guest, &in->base);
 }

@@ -1,5 +1,6 @@
 /* Wakes a node that is off. This node's compute-agent sends the packet. */
 #include "atoll/node/v1/host.atl.h"
+#include "bus/handlers.h"
 #include "config.h"
 
 static void on_sent(const struct atl_reply *reply, void *user)
@@ -10,14 +11,15 @@ static void on_sent(const struct atl_reply *reply, void *user)
         atl_request_fail(user, &reply->error, reply->errors);
 }
 
-static void wake(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void wake(struct atl_bus *bus, struct atl_request *request, const Atoll__Node__V1__HostRequest *in)
 {
     const struct atl_call_options options = {.parent = request};
-    (void)atl_bus_call(user, &atl_rpc_node_v1_NodeSettings_SendWake, input, &options, on_sent, request);
+    (void)atl_bus_call(bus, &atl_rpc_node_v1_NodeSettings_SendWake, &in->base, &options, on_sent, request);
 }
+
+ATL_HANDLERS(node_v1_NodeWake, struct atl_bus, .Wake = wake);
 
 void config_serve_wake(struct atl_bus *bus)
 {
-    static const struct atl_handler handlers[] = {{"Wake", wake}};
-    atl_bus_serve(bus, &atl_svc_node_v1_NodeWake, handlers, ATL_COUNT(handlers), bus);
+    ATL_SERVE(bus, node_v1_NodeWake, bus);
 }

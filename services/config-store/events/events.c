@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "bus/handlers.h"
 #include "events/internal.h"
 #include "io/random.h"
 #include "view/view.h"
@@ -92,20 +93,17 @@ void config_events_commit(struct config_events *events)
     }
 }
 
+ATL_HANDLERS(events_v1_Events, struct config_events, .Read_try = config_events_handle_read,
+             .ListKeys = config_events_handle_list_keys, .Authorize = config_events_handle_authorize,
+             .Revoke = config_events_handle_revoke, .ListServices = config_events_handle_list_services);
+
 struct config_events *config_events_new(struct config_service *config, const char *endpoint)
 {
-    static const struct atl_handler handlers[] = {
-        {"Read", config_events_handle_read},
-        {"ListKeys", config_events_handle_list_keys},
-        {"Authorize", config_events_handle_authorize},
-        {"Revoke", config_events_handle_revoke},
-        {"ListServices", config_events_handle_list_services},
-    };
     struct config_events *events = atl_new0(struct config_events);
     events->config = config;
     events->publisher = config_publisher_new(events, endpoint != NULL ? endpoint : "*:8098");
     config_publisher_reload(events->publisher);
-    atl_bus_serve(config->bus, &atl_svc_events_v1_Events, handlers, ATL_COUNT(handlers), events);
+    ATL_SERVE(config->bus, events_v1_Events, events);
     return events;
 }
 

@@ -2,6 +2,7 @@
 #ifndef CONFIG_EVENTS_INTERNAL_H
 #define CONFIG_EVENTS_INTERNAL_H
 
+#include "atoll/events/v1/events.atl.h"
 #include "core/events/keys.h"
 #include "core/events/tracker.h"
 #include "events/events.h"
@@ -37,20 +38,25 @@ void config_events_start(struct config_events *events);
 void config_events_schedule(struct config_events *events);
 
 /* rpc_read.c */
-atl_handler_fn config_events_handle_read;
+enum atl_code config_events_handle_read(struct config_events *events, struct atl_request *request,
+                                        const Atoll__Events__V1__ReadRequest *params, struct atl_error *err);
 /* Answers the waiting requests that have new events, or whose credentials need a new check. */
 void config_events_answer_waiters(struct config_events *events);
 void config_events_fail_waiters(struct config_events *events);
 
 /* rpc_keys.c */
-atl_handler_fn config_events_handle_list_keys;
-atl_handler_fn config_events_handle_authorize;
-atl_handler_fn config_events_handle_revoke;
+void config_events_handle_list_keys(struct config_events *events, struct atl_request *request,
+                                    const Atoll__Events__V1__ListKeysRequest *in);
+void config_events_handle_authorize(struct config_events *events, struct atl_request *request,
+                                    const Atoll__Events__V1__AuthorizeRequest *in);
+void config_events_handle_revoke(struct config_events *events, struct atl_request *request,
+                                 const Atoll__Events__V1__RevokeRequest *in);
 /* Returns the committed keys, in the arena. */
 struct config_event_keys *config_events_read_keys(struct config_service *config, struct atl_arena *arena);
 
 /* services.c */
-atl_handler_fn config_events_handle_list_services;
+void config_events_handle_list_services(struct config_events *events, struct atl_request *request,
+                                        const Atoll__Events__V1__ListServicesRequest *in);
 void config_events_poll_own_services(struct config_events *events);
 void config_events_poll_other_services(struct config_events *events);
 

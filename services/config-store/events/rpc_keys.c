@@ -23,10 +23,10 @@ struct config_event_keys *config_events_read_keys(struct config_service *config,
                                   file != NULL ? file->size : 0, arena);
 }
 
-void config_events_handle_list_keys(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_events_handle_list_keys(struct config_events *events, struct atl_request *request,
+                                    const Atoll__Events__V1__ListKeysRequest *in)
 {
-    (void)input;
-    const struct config_events *events = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_event_keys *keys = config_events_read_keys(events->config, arena);
     Atoll__Events__V1__ListKeysReply reply = pb_events_list_keys_reply();
@@ -126,14 +126,14 @@ static bool remove_key(struct config_edit *edit, const void *params)
     return true;
 }
 
-void config_events_handle_authorize(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_events_handle_authorize(struct config_events *events, struct atl_request *request,
+                                    const Atoll__Events__V1__AuthorizeRequest *in)
 {
-    const struct config_events *events = user;
-    config_edit_run(events->config, request, add_key, input);
+    config_edit_run(events->config, request, add_key, &in->base);
 }
 
-void config_events_handle_revoke(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_events_handle_revoke(struct config_events *events, struct atl_request *request,
+                                 const Atoll__Events__V1__RevokeRequest *in)
 {
-    const struct config_events *events = user;
-    config_edit_run(events->config, request, remove_key, input);
+    config_edit_run(events->config, request, remove_key, &in->base);
 }

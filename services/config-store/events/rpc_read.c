@@ -140,32 +140,31 @@ static bool may_wait(const struct config_events *events, const struct atl_princi
     return of_caller < WAITERS_PER_CALLER && of_user < WAITERS_PER_USER;
 }
 
-void config_events_handle_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_events_handle_read(struct config_events *events, struct atl_request *request,
+                                        const Atoll__Events__V1__ReadRequest *params, struct atl_error *err)
 {
-    struct config_events *events = user;
-    const Atoll__Events__V1__ReadRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     config_events_start(events);
     if (!config_get_subject(events->config, request, &subject))
-        return;
+        return ATL_OK;
     struct config_event_waiter *waiter = atl_arena_new(arena, struct config_event_waiter);
     *waiter = (struct config_event_waiter){
         .events = events, .request = request, .reader = build_reader(params, arena)};
     if (params->since == NULL) {
         waiter->cursor = config_journal_end(events->journal, &subject);
     } else if (!config_cursor_from_text(params->since, &waiter->cursor)) {
-        config_refuse(request, ATL_E_INVALID, "since", "expected the id of an event, such as 7f3a.1042.5c");
-        return;
+        return atl_fail(err, ATL_E_INVALID, "since", "expected the id of an event, such as 7f3a.1042.5c");
     }
     if (try_answer(waiter))
-        return;
+        return ATL_OK;
     uint32_t wait_s = params->has_wait ? params->wait : WAIT_DEFAULT_S;
     if (wait_s == 0 || !may_wait(events, atl_request_principal(request))) {
         answer_waiter(waiter, NULL, wait_s > 0);
-        return;
+        return ATL_OK;
     }
     waiter->next = events->waiters;
     events->waiters = waiter;
     atl_request_hold(request, wait_s * ATL_SECOND, on_hold_end, waiter);
+    return ATL_OK;
 }

@@ -61,11 +61,10 @@ Atoll__Events__V1__ListServicesReply config_events_own_services(const struct atl
     return reply;
 }
 
-void config_events_handle_list_services(struct atl_request *request, const ProtobufCMessage *input,
-                                        void *user)
+void config_events_handle_list_services(struct config_events *events, struct atl_request *request,
+                                        const Atoll__Events__V1__ListServicesRequest *in)
 {
-    (void)input;
-    const struct config_events *events = user;
+    (void)in;
     const Atoll__Events__V1__ListServicesReply reply =
         config_events_own_services(events->config->program, atl_request_arena(request));
     atl_request_reply(request, &reply.base);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "atoll/access/v1/audit.msg.h"
+#include "bus/handlers.h"
 #include "core/identity/audit_search.h"
 #include "io/fs.h"
 #include "io/log.h"
@@ -51,12 +52,11 @@ static enum atl_code append_line(const struct config_audit *audit, bool of_stran
                         &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_APPEND}, err);
 }
 
-static void handle_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_add(struct config_audit *audit, struct atl_request *request,
+                                const Atoll__Access__V1__AuditEntry *in, struct atl_error *err)
 {
-    struct config_audit *audit = user;
-    Atoll__Access__V1__AuditEntry entry = *(const Atoll__Access__V1__AuditEntry *)input;
+    Atoll__Access__V1__AuditEntry entry = *in;
     struct atl_buf line ATL_BUF_AT_EXIT = {0};
-    struct atl_error error;
     pb_access_audit_entry_set_time(&entry, atl_clock_wall_seconds());
     pb_access_audit_entry_set_node(&entry, audit->config->program->node);
     pb_access_audit_entry_set_via(&entry, atl_request_principal(request)->service);
@@ -64,14 +64,14 @@ static void handle_add(struct atl_request *request, const ProtobufCMessage *inpu
     atl_json_encode(&atl_msg_access_v1_AuditEntry, &entry.base, &line, NULL);
     bool of_strangers = entry.user == NULL || entry.result == NULL || strcmp(entry.user, "-") == 0 ||
                         strcmp(entry.result, "refused") == 0;
-    bool has_failed = append_line(audit, of_strangers, &line, &error) != ATL_OK;
+    bool has_failed = append_line(audit, of_strangers, &line, err) != ATL_OK;
     if (has_failed && !audit->has_failed)
-        atl_log(ATL_ERROR, "audit-not-written", "%s", error.text);
+        atl_log(ATL_ERROR, "audit-not-written", "%s", err->text);
     audit->has_failed = has_failed;
     if (has_failed)
-        atl_request_fail(request, &error, NULL);
-    else
-        config_reply_nothing(request);
+        return err->code;
+    config_reply_nothing(request);
+    return ATL_OK;
 }
 
 /* --- searching this node --- */
@@ -125,14 +125,14 @@ static void on_searched(struct atl_pool_job *job)
     atl_arena_done(&op->arena);
 }
 
-static void handle_search(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_search(struct config_audit *audit, struct atl_request *request,
+                          const Atoll__Access__V1__AuditQuery *in)
 {
-    const struct config_audit *audit = user;
     struct search_op *op = atl_new0(struct search_op);
     *op = (struct search_op){.job = {.run = run_search, .done = on_searched},
                              .audit = audit,
                              .request = request,
-                             .search = {.query = (const void *)input, .arena = &op->arena}};
+                             .search = {.query = in, .arena = &op->arena}};
     if (atl_pool_add(audit->pool, &op->job, &op->error) != ATL_OK)
         on_searched(&op->job);
 }
@@ -177,12 +177,13 @@ static void ask_node(const struct config_service *config, struct query_op *op, c
                        &options, on_node_answered, atl_arena_copy(op->search.arena, &query, sizeof query));
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get(struct config_audit *audit, struct atl_request *request,
+                       const Atoll__Access__V1__AuditQuery *in)
 {
-    const struct config_service *config = ((const struct config_audit *)user)->config;
+    const struct config_service *config = audit->config;
     struct atl_arena *arena = atl_request_arena(request);
     struct query_op *op = atl_arena_new(arena, struct query_op);
-    *op = (struct query_op){.request = request, .search = {.query = (const void *)input, .arena = arena}};
+    *op = (struct query_op){.request = request, .search = {.query = in, .arena = arena}};
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(config_view_status(config->view), &count);
     ask_node(config, op, config->program->node);
@@ -191,16 +192,17 @@ static void handle_get(struct atl_request *request, const ProtobufCMessage *inpu
             ask_node(config, op, nodes[i]->name);
 }
 
+ATL_HANDLERS(access_v1_Audit, struct config_audit, .GetAuditLog = handle_get, .AddAuditEntry_try = handle_add,
+             .SearchAuditLog = handle_search);
+
 struct config_audit *config_audit_new(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"GetAuditLog", handle_get}, {"AddAuditEntry", handle_add}, {"SearchAuditLog", handle_search}};
     struct config_audit *audit = atl_new0(struct config_audit);
     audit->config = config;
     audit->folder = atl_format("%s/audit", config->program->state_dir);
     audit->pool = atl_pool_new(
         &(const struct atl_pool_options){.loop = config->loop, .threads = 1, .queue_max = SEARCHES_MAX});
-    atl_bus_serve(config->bus, &atl_svc_access_v1_Audit, handlers, ATL_COUNT(handlers), audit);
+    ATL_SERVE(config->bus, access_v1_Audit, audit);
     return audit;
 }
 

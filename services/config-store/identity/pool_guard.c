@@ -77,25 +77,24 @@ static bool reserve_room(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_check_growth(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_check_growth(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Pool__V1__CheckGrowthRequest *params,
+                                         struct atl_error *err)
 {
-    const Atoll__Pool__V1__CheckGrowthRequest *params = (const void *)input;
-    if (params->has_more_bytes && has_limits(user)) {
-        config_edit_run(user, request, reserve_room, params);
-        return;
+    if (params->has_more_bytes && has_limits(config)) {
+        config_edit_run(config, request, reserve_room, params);
+        return ATL_OK;
     }
-    const struct config_pools pools = current_pools(user, atl_request_arena(request));
+    const struct config_pools pools = current_pools(config, atl_request_arena(request));
     const struct config_file *file = config_tree_guest(pools.tree, params->vmid);
     const struct config_op put = {
         .path = file != NULL ? file->path : "", .bytes = params->content.data, .size = params->content.len};
     const struct config_guest_change change = {
         .vmid = params->vmid, .put = params->has_content ? &put : NULL, .resize_bytes = params->more_bytes};
-    struct atl_error error;
     bool grows = false;
-    if (config_pools_check(&pools, &change, 1, &grows, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        config_reply_nothing(request);
+    ATL_TRY(config_pools_check(&pools, &change, 1, &grows, err));
+    config_reply_nothing(request);
+    return ATL_OK;
 }
 
 /* --- changes of pools --- */

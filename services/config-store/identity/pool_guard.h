@@ -2,6 +2,7 @@
 #ifndef CONFIG_IDENTITY_POOL_GUARD_H
 #define CONFIG_IDENTITY_POOL_GUARD_H
 
+#include "atoll/pool/v1/pool.atl.h"
 #include "atoll/store/v1/store.pb-c.h"
 #include "core/identity/pool_limits.h"
 #include "tree/file_edit.h"
@@ -21,6 +22,8 @@ bool config_pool_guard_edit(struct config_edit *edit, const char *pool,
 /* Removes the limits of a pool that is deleted. False: the request was refused. */
 bool config_pool_guard_forget(struct config_edit *edit, const char *pool);
 
-atl_handler_fn config_handle_check_growth;
+enum atl_code config_handle_check_growth(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Pool__V1__CheckGrowthRequest *params,
+                                         struct atl_error *err);
 
 #endif

@@ -3,16 +3,17 @@
 #include <string.h>
 
 #include "atoll/access/v1/access.msg.h"
+#include "bus/handlers.h"
 #include "core/identity/names.h"
 #include "core/identity/rights.h"
 #include "identity/rpc_realms.h"
 #include "identity/rpc_users.h"
 #include "tree/file_edit.h"
 
-static void handle_check_ticket(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_check_ticket(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__CheckTicketRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)config, (void)in;
     config_reply_nothing(request);
 }
 
@@ -29,10 +30,10 @@ void config_reply_paths(struct atl_request *request, const char *names)
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_paths(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_paths(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__PathsRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)config, (void)in;
     config_reply_paths(request, "acl domains groups openid password permissions roles tfa ticket users");
 }
 
@@ -111,23 +112,17 @@ static enum atl_code resolve_subject(struct config_service *config, struct atl_r
     return code;
 }
 
-static void handle_permissions(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_permissions(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__GetPermissionsRequest *params,
+                                        struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__GetPermissionsRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    struct atl_error error;
     (void)config_store_tree(config->store);
-    if (resolve_subject(config, request, params->userid, &subject, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(resolve_subject(config, request, params->userid, &subject, err));
     struct atl_list paths = interesting_paths(subject.acl, params->path, arena);
-    if (params->path != NULL && paths.count == 0) {
-        config_refuse(request, ATL_E_INVALID, "path", "'%s' is not an access path", params->path);
-        return;
-    }
+    if (params->path != NULL && paths.count == 0)
+        return atl_fail(err, ATL_E_INVALID, "path", "'%s' is not an access path", params->path);
     Atoll__Access__V1__GetPermissionsReply reply = pb_access_get_permissions_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__PermissionEntry *, paths.count + 1);
     for (size_t i = 0; i < paths.count; i++) {
@@ -135,7 +130,7 @@ static void handle_permissions(struct atl_request *request, const ProtobufCMessa
         if (entry != NULL)
             reply.entry[reply.n_entry++] = entry;
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- rules
@@ -155,10 +150,10 @@ static Atoll__Access__V1__AclRow *rule_row(struct atl_arena *arena, const struct
 }
 
 /* Lists all rules with Sys.Audit on /access, otherwise the rules that the caller may change. */
-static void handle_list_acl(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list_acl(struct config_service *config, struct atl_request *request,
+                            const Atoll__Access__V1__ListAclRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
@@ -253,66 +248,44 @@ static bool change_rules(struct config_edit *edit, const void *user)
     return config_edit_may_grant(edit, change.path) && config_edit_finish_users(edit);
 }
 
-static void handle_update_acl(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_update_acl(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Access__V1__UpdateAclRequest *params,
+                                       struct atl_error *err)
 {
-    const Atoll__Access__V1__UpdateAclRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct rule_change change = {.params = params, .roles = atl_list_from_text(params->roles, arena)};
     change.propagate = !params->has_propagate || params->propagate;
     change.remove = params->has_delete_ && params->delete_;
     change.path = atl_acl_path(params->path, arena);
-    if (change.path == NULL) {
-        config_refuse(request, ATL_E_INVALID, "path", "invalid ACL path '%s'", params->path);
-        return;
-    }
+    if (change.path == NULL)
+        return atl_fail(err, ATL_E_INVALID, "path", "invalid ACL path '%s'", params->path);
     struct atl_subject caller;
-    struct atl_error error;
-    if (!config_get_subject(user, request, &caller))
-        return;
-    if (config_rights_check_path(&caller, change.path, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
-    if (params->users == NULL && params->groups == NULL && params->tokens == NULL) {
-        config_refuse(request, ATL_E_INVALID, "users", "give at least one of users, groups, tokens");
-        return;
-    }
-    config_edit_run(user, request, change_rules, atl_arena_copy(arena, &change, sizeof change));
+    if (!config_get_subject(config, request, &caller))
+        return ATL_OK;
+    ATL_TRY(config_rights_check_path(&caller, change.path, err));
+    if (params->users == NULL && params->groups == NULL && params->tokens == NULL)
+        return atl_fail(err, ATL_E_INVALID, "users", "give at least one of users, groups, tokens");
+    config_edit_run(config, request, change_rules, atl_arena_copy(arena, &change, sizeof change));
+    return ATL_OK;
 }
+
+ATL_HANDLERS(access_v1_Access, struct config_service, .CheckTicket = handle_check_ticket,
+             .Login = config_handle_login, .Logout_try = config_handle_logout, .ListPaths = handle_paths,
+             .ListDomains = config_handle_list_domains, .GetPermissions_try = handle_permissions,
+             .ListRoles = config_handle_list_roles, .ListAcl = handle_list_acl,
+             .UpdateAcl_try = handle_update_acl, .ListUsers = config_handle_list_users,
+             .CreateUser_try = config_handle_create_user, .GetUser_try = config_handle_get_user,
+             .UpdateUser = config_handle_update_user, .DeleteUser_try = config_handle_delete_user,
+             .ListTokens_try = config_handle_list_tokens, .GetToken = config_handle_get_token,
+             .CreateToken = config_handle_create_token, .UpdateToken = config_handle_update_token,
+             .DeleteToken = config_handle_delete_token, .ChangePassword_try = config_handle_change_password,
+             .GetDomain_try = config_handle_get_domain, .ListGroups = config_handle_list_groups,
+             .CreateGroup = config_handle_create_group, .GetGroup = config_handle_get_group,
+             .UpdateGroup = config_handle_update_group, .DeleteGroup = config_handle_delete_group,
+             .CreateRole = config_handle_create_role, .GetRole = config_handle_get_role,
+             .UpdateRole = config_handle_update_role, .DeleteRole = config_handle_delete_role);
 
 void config_serve_access(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"CheckTicket", handle_check_ticket},
-        {"Login", config_handle_login},
-        {"Logout", config_handle_logout},
-        {"ListPaths", handle_paths},
-        {"ListDomains", config_handle_list_domains},
-        {"GetPermissions", handle_permissions},
-        {"ListRoles", config_handle_list_roles},
-        {"ListAcl", handle_list_acl},
-        {"UpdateAcl", handle_update_acl},
-        {"ListUsers", config_handle_list_users},
-        {"CreateUser", config_handle_create_user},
-        {"GetUser", config_handle_get_user},
-        {"UpdateUser", config_handle_update_user},
-        {"DeleteUser", config_handle_delete_user},
-        {"ListTokens", config_handle_list_tokens},
-        {"GetToken", config_handle_get_token},
-        {"CreateToken", config_handle_create_token},
-        {"UpdateToken", config_handle_update_token},
-        {"DeleteToken", config_handle_delete_token},
-        {"ChangePassword", config_handle_change_password},
-        {"GetDomain", config_handle_get_domain},
-        {"ListGroups", config_handle_list_groups},
-        {"CreateGroup", config_handle_create_group},
-        {"GetGroup", config_handle_get_group},
-        {"UpdateGroup", config_handle_update_group},
-        {"DeleteGroup", config_handle_delete_group},
-        {"CreateRole", config_handle_create_role},
-        {"GetRole", config_handle_get_role},
-        {"UpdateRole", config_handle_update_role},
-        {"DeleteRole", config_handle_delete_role},
-    };
-    atl_bus_serve(config->bus, &atl_svc_access_v1_Access, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, access_v1_Access, config);
 }

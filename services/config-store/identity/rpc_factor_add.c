@@ -163,22 +163,24 @@ static void add_factor(void *user)
         atl_request_fail(op->request, &error, NULL);
 }
 
-void config_handle_add_factor(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_add_factor(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Access__V1__AddFactorRequest *in, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct add_op *op = atl_arena_new(arena, struct add_op);
-    *op = (struct add_op){.config = user,
+    *op = (struct add_op){.config = config,
                           .request = request,
                           .arena = arena,
-                          .input = (const void *)input,
+                          .input = in,
                           .reply = pb_access_add_factor_reply_new(arena)};
     if (has_type(op, "u2f") || has_type(op, "yubico"))
-        config_refuse(request, ATL_E_UNIMPLEMENTED, "type",
-                      "%s is not implemented; register the key as webauthn", op->input->type);
-    else if (has_type(op, "recovery") || op->input->value != NULL)
-        config_factors_confirm(user, request, op->input->password, add_factor, op);
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, "type",
+                        "%s is not implemented; register the key as webauthn", op->input->type);
+    if (has_type(op, "recovery") || op->input->value != NULL)
+        config_factors_confirm(config, request, op->input->password, add_factor, op);
     else if (strcmp(atl_request_principal(request)->user, "root@pam") == 0)
         send_challenge(op);
     else /* a wrong password shows before the user touches the key */
-        config_password_confirm(user, request, "password", op->input->password, send_challenge, op);
+        config_password_confirm(config, request, "password", op->input->password, send_challenge, op);
+    return ATL_OK;
 }

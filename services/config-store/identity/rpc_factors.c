@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/access/v1/factors.msg.h"
+#include "bus/handlers.h"
 #include "identity/factor_files.h"
 #include "identity/helper.h"
 #include "identity/password.h"
@@ -46,12 +47,13 @@ static Atoll__Access__V1__StoredFactors *read_factors(struct config_service *con
                : NULL;
 }
 
-static void handle_list_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list_all(struct config_service *config, struct atl_request *request,
+                            const Atoll__Access__V1__ListAllFactorsRequest *in)
 {
-    (void)input;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    if (!config_get_subject(user, request, &subject))
+    if (!config_get_subject(config, request, &subject))
         return;
     const bool *visible = config_visible_users(&subject, arena);
     Atoll__Access__V1__ListAllFactorsReply reply = pb_access_list_all_factors_reply();
@@ -61,7 +63,7 @@ static void handle_list_all(struct atl_request *request, const ProtobufCMessage 
         if (!visible[i] || entry->keys[0] == '\0')
             continue;
         const Atoll__Access__V1__StoredFactors *factors =
-            config_factors_load(user, subject.acl, entry->id, arena);
+            config_factors_load(config, subject.acl, entry->id, arena);
         if (factors->n_factor == 0)
             continue;
         Atoll__Access__V1__UserFactors *row = pb_access_user_factors_new(arena);
@@ -77,10 +79,10 @@ static void handle_list_all(struct atl_request *request, const ProtobufCMessage 
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct config_service *config, struct atl_request *request,
+                        const Atoll__Access__V1__UserFactorsRequest *params)
 {
-    const Atoll__Access__V1__UserFactorsRequest *params = (const void *)input;
-    const Atoll__Access__V1__StoredFactors *factors = read_factors(user, request, params->userid);
+    const Atoll__Access__V1__StoredFactors *factors = read_factors(config, request, params->userid);
     if (factors == NULL)
         return;
     Atoll__Access__V1__ListFactorsReply reply = pb_access_list_factors_reply();
@@ -99,26 +101,26 @@ static Atoll__Access__V1__StoredFactor *need_factor(struct atl_request *request,
     return factor;
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get(struct config_service *config, struct atl_request *request,
+                       const Atoll__Access__V1__GetFactorRequest *params)
 {
-    const Atoll__Access__V1__GetFactorRequest *params = (const void *)input;
-    const Atoll__Access__V1__StoredFactors *factors = read_factors(user, request, params->userid);
+    const Atoll__Access__V1__StoredFactors *factors = read_factors(config, request, params->userid);
     const Atoll__Access__V1__StoredFactor *factor =
         factors != NULL ? need_factor(request, factors, params->id) : NULL;
     if (factor != NULL)
         atl_request_reply(request, &info_of(factor)->base);
 }
 
-static void handle_types(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_types(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__GetFactorTypesRequest *params)
 {
     static const char *const types[] = {"totp", "webauthn", "recovery"};
-    const Atoll__Access__V1__GetFactorTypesRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    const Atoll__Access__V1__StoredFactors *factors = read_factors(user, request, params->userid);
+    const Atoll__Access__V1__StoredFactors *factors = read_factors(config, request, params->userid);
     if (factors == NULL)
         return;
     Atoll__Access__V1__GetFactorTypesReply reply = pb_access_get_factor_types_reply();
-    reply.realm = config_realm_factor_type(config_factor_of_realm(user, params->userid, arena), arena);
+    reply.realm = config_realm_factor_type(config_factor_of_realm(config, params->userid, arena), arena);
     if (!params->multiple && config_factors_usable(factors, "totp"))
         pb_access_get_factor_types_reply_set_user(&reply, "oath");
     for (size_t i = 0; i < ATL_COUNT(types) && params->multiple; i++)
@@ -227,22 +229,22 @@ static void start_change(struct change_op op, const char *password)
                            atl_arena_copy(atl_request_arena(op.request), &op, sizeof op));
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__UpdateFactorRequest *params)
 {
-    const Atoll__Access__V1__UpdateFactorRequest *params = (const void *)input;
-    start_change((struct change_op){user, request, params->userid, params->id, params}, params->password);
+    start_change((struct change_op){config, request, params->userid, params->id, params}, params->password);
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__DeleteFactorRequest *params)
 {
-    const Atoll__Access__V1__DeleteFactorRequest *params = (const void *)input;
-    start_change((struct change_op){user, request, params->userid, params->id, NULL}, params->password);
+    start_change((struct change_op){config, request, params->userid, params->id, NULL}, params->password);
 }
 
-static void handle_delete_all(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete_all(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__DeleteFactorsRequest *params)
 {
-    const Atoll__Access__V1__DeleteFactorsRequest *params = (const void *)input;
-    start_change((struct change_op){user, request, params->userid, params->id, NULL}, params->password);
+    start_change((struct change_op){config, request, params->userid, params->id, NULL}, params->password);
 }
 
 static bool unlock_factors(struct config_edit *edit, const void *input)
@@ -260,23 +262,18 @@ static bool unlock_factors(struct config_edit *edit, const void *input)
     return true;
 }
 
-static void handle_unlock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_unlock(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__UserFactorsRequest *in)
 {
-    config_edit_run(user, request, unlock_factors, input);
+    config_edit_run(config, request, unlock_factors, &in->base);
 }
+
+ATL_HANDLERS(access_v1_Factors, struct config_service, .ListAllFactors = handle_list_all,
+             .ListFactors = handle_list, .GetFactor = handle_get, .AddFactor_try = config_handle_add_factor,
+             .UpdateFactor = handle_update, .DeleteFactor = handle_delete, .DeleteFactors = handle_delete_all,
+             .GetFactorTypes = handle_types, .UnlockFactors = handle_unlock);
 
 void config_serve_factors(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListAllFactors", handle_list_all},
-        {"ListFactors", handle_list},
-        {"GetFactor", handle_get},
-        {"AddFactor", config_handle_add_factor},
-        {"UpdateFactor", handle_update},
-        {"DeleteFactor", handle_delete},
-        {"DeleteFactors", handle_delete_all},
-        {"GetFactorTypes", handle_types},
-        {"UnlockFactors", handle_unlock},
-    };
-    atl_bus_serve(config->bus, &atl_svc_access_v1_Factors, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, access_v1_Factors, config);
 }

@@ -2,9 +2,11 @@
 #ifndef CONFIG_IDENTITY_RPC_FACTORS_H
 #define CONFIG_IDENTITY_RPC_FACTORS_H
 
+#include "atoll/access/v1/factors.atl.h"
 #include "identity/factor_files.h"
 
-atl_handler_fn config_handle_add_factor;
+enum atl_code config_handle_add_factor(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Access__V1__AddFactorRequest *in, struct atl_error *err);
 
 /* Requires the caller's password, if the caller has one. Calls `then`, or refuses the request. */
 void config_factors_confirm(struct config_service *config, struct atl_request *request, const char *password,

@@ -18,12 +18,13 @@ static char *comment_of(const struct atl_group *group, struct atl_arena *arena)
     return group->comment[0] != '\0' ? atl_arena_strdup(arena, group->comment) : NULL;
 }
 
-void config_handle_list_groups(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_groups(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__ListGroupsRequest *in)
 {
-    (void)input;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    if (!config_get_subject(user, request, &subject))
+    if (!config_get_subject(config, request, &subject))
         return;
     const struct atl_acl *acl = subject.acl;
     atl_privs any = atl_priv_from_text("User.Modify") | atl_priv_from_text("Sys.Audit") |
@@ -43,12 +44,12 @@ void config_handle_list_groups(struct atl_request *request, const ProtobufCMessa
     atl_request_reply(request, &reply.base);
 }
 
-void config_handle_get_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_get_group(struct config_service *config, struct atl_request *request,
+                             const Atoll__Access__V1__GetGroupRequest *params)
 {
-    const Atoll__Access__V1__GetGroupRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    if (!config_get_subject(user, request, &subject))
+    if (!config_get_subject(config, request, &subject))
         return;
     const struct atl_acl *acl = subject.acl;
     const struct atl_group *group = find_group(request, acl, params->groupid);
@@ -78,9 +79,10 @@ static bool create_group(struct config_edit *edit, const void *input)
     return config_edit_finish_users(edit);
 }
 
-void config_handle_create_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_create_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__CreateGroupRequest *in)
 {
-    config_edit_run(user, request, create_group, input);
+    config_edit_run(config, request, create_group, &in->base);
 }
 
 static bool update_group(struct config_edit *edit, const void *input)
@@ -94,9 +96,10 @@ static bool update_group(struct config_edit *edit, const void *input)
     return config_edit_finish_users(edit);
 }
 
-void config_handle_update_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_update_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__UpdateGroupRequest *in)
 {
-    config_edit_run(user, request, update_group, input);
+    config_edit_run(config, request, update_group, &in->base);
 }
 
 static bool delete_group(struct config_edit *edit, const void *input)
@@ -111,7 +114,8 @@ static bool delete_group(struct config_edit *edit, const void *input)
     return config_edit_may_grant(edit, "/") && config_edit_finish_users(edit);
 }
 
-void config_handle_delete_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_delete_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__DeleteGroupRequest *in)
 {
-    config_edit_run(user, request, delete_group, input);
+    config_edit_run(config, request, delete_group, &in->base);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/store/v1/identity.msg.h"
+#include "bus/handlers.h"
 #include "core/identity/names.h"
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
@@ -73,38 +74,38 @@ static enum atl_code authenticate_token(const struct config_service *config, con
     return check_user(config, ret_token->user, ret_token->id, arena, err);
 }
 
-static void handle_authenticate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_authenticate(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Store__V1__AuthenticateRequest *params,
+                                         struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__AuthenticateRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct atl_error error = {0};
     struct atl_token_text token = {0};
     const char *caller = NULL;
     uint64_t session = 0;
     (void)config_store_tree(config->store); /* authenticate only against committed data */
     enum atl_code code = ATL_OK;
     if (params->token != NULL) {
-        code = authenticate_token(config, params->token, arena, &token, &error);
+        code = authenticate_token(config, params->token, arena, &token, err);
         caller = token.user;
     } else if (params->ticket != NULL) {
-        code = authenticate_ticket(config, params, arena, &caller, &error);
+        code = authenticate_ticket(config, params, arena, &caller, err);
         session = atl_ticket_logout_id(params->ticket);
     } else {
-        code = atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL, "No ticket");
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "No ticket");
     }
     if (code != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        reply_assertion(
-            config, request,
-            (struct atl_assertion){.user = caller, .token = token.id, .has_stamp = true, .session = session});
+        return code;
+    reply_assertion(
+        config, request,
+        (struct atl_assertion){.user = caller, .token = token.id, .has_stamp = true, .session = session});
+    return ATL_OK;
 }
 
-static void handle_local(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_local(struct config_service *config, struct atl_request *request,
+                         const Atoll__Store__V1__LocalAssertionRequest *in)
 {
-    (void)input;
-    reply_assertion(user, request, (struct atl_assertion){.user = "root@pam"});
+    (void)in;
+    reply_assertion(config, request, (struct atl_assertion){.user = "root@pam"});
 }
 
 /* --- SetPassword
@@ -165,31 +166,24 @@ static void on_hashed(const struct config_check_result *result, void *user)
     config_edit_run(set_op->config, set_op->request, store_password, set_op);
 }
 
-static void handle_set_password(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_set_password(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Store__V1__SetPasswordRequest *params,
+                                         struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__SetPasswordRequest *params = (const void *)input;
     size_t length = strlen(params->userid);
-    if (!atl_userid_valid(params->userid) || length < 4 || strcmp(params->userid + length - 4, "@pve") != 0) {
-        config_refuse(request, ATL_E_INVALID, "userid",
-                      "must be NAME@pve: Atoll does not store the passwords of other realms");
-        return;
-    }
+    if (!atl_userid_valid(params->userid) || length < 4 || strcmp(params->userid + length - 4, "@pve") != 0)
+        return atl_fail(err, ATL_E_INVALID, "userid",
+                        "must be NAME@pve: Atoll does not store the passwords of other realms");
     struct set_op *set_op = atl_arena_new(atl_request_arena(request), struct set_op);
     *set_op = (struct set_op){.config = config, .request = request, .input = params};
     const struct config_check check = {.user = params->userid, .hash_new = params->password};
-    struct atl_error error;
-    if (config_checker_run(config_identity_checker(config->identity), &check, on_hashed, set_op, &error) !=
-        ATL_OK)
-        atl_request_fail(request, &error, NULL);
+    return config_checker_run(config_identity_checker(config->identity), &check, on_hashed, set_op, err);
 }
+
+ATL_HANDLERS(store_v1_Identity, struct config_service, .Authenticate_try = handle_authenticate,
+             .LocalAssertion = handle_local, .SetPassword_try = handle_set_password);
 
 void config_serve_identity(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"Authenticate", handle_authenticate},
-        {"LocalAssertion", handle_local},
-        {"SetPassword", handle_set_password},
-    };
-    atl_bus_serve(config->bus, &atl_svc_store_v1_Identity, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, store_v1_Identity, config);
 }

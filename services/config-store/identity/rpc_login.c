@@ -225,10 +225,9 @@ static const char *find_spelling(const struct atl_acl *acl, const char *id, stru
     return id;
 }
 
-void config_handle_login(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_login(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__LoginRequest *params)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__LoginRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_login *login = atl_arena_new(arena, struct config_login);
     *login = (struct config_login){.config = config,

@@ -25,11 +25,12 @@ static bool end_session(struct config_edit *edit, const void *params)
     return config_edit_finish_users(edit);
 }
 
-void config_handle_logout(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_logout(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__LogoutRequest *in, struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     if (atl_request_principal(request)->session == 0)
-        config_refuse(request, ATL_E_STATE, NULL, "no session to end: the request carries no ticket");
-    else
-        config_edit_run(user, request, end_session, NULL);
+        return atl_fail(err, ATL_E_STATE, NULL, "no session to end: the request carries no ticket");
+    config_edit_run(config, request, end_session, NULL);
+    return ATL_OK;
 }

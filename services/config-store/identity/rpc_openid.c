@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/access/v1/openid.msg.h"
+#include "bus/handlers.h"
 #include "core/identity/openid.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
@@ -48,17 +49,17 @@ static void on_discovered(const Atoll__Access__V1__HelperReply *reply, const str
     atl_request_reply(op->login.request, &output.base);
 }
 
-static void handle_url(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_url(struct config_service *config, struct atl_request *request,
+                       const Atoll__Access__V1__OpenidUrlRequest *params)
 {
-    const Atoll__Access__V1__OpenidUrlRequest *params = (const void *)input;
-    struct openid_op *op = new_op(user, request);
+    struct openid_op *op = new_op(config, request);
     const struct config_signer signer =
         config_identity_signer(op->login.config->identity, atl_request_arena(request));
     op->openid =
         config_openid_begin(&signer, params->realm, params->redirect_url, config_new_nonce(signer.arena));
     const Atoll__Access__V1__HelperRequest *call = find_provider(op, "openid-discover");
     if (call != NULL)
-        config_helper_call(user, request, call, on_discovered, op);
+        config_helper_call(config, request, call, on_discovered, op);
 }
 
 static void continue_login(struct openid_op *op)
@@ -114,10 +115,10 @@ static void on_redeemed(const Atoll__Access__V1__HelperReply *reply, const struc
     }
 }
 
-static void handle_login(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_login(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__OpenidLoginRequest *params)
 {
-    const Atoll__Access__V1__OpenidLoginRequest *params = (const void *)input;
-    struct openid_op *op = new_op(user, request);
+    struct openid_op *op = new_op(config, request);
     const struct config_signer signer =
         config_identity_signer(op->login.config->identity, atl_request_arena(request));
     op->login.begins_session = params->session;
@@ -132,19 +133,20 @@ static void handle_login(struct atl_request *request, const ProtobufCMessage *in
     call->code = params->code;
     call->redirect_url = params->redirect_url;
     call->verifier = atl_arena_strdup(signer.arena, op->openid.verifier);
-    config_helper_call(user, request, call, on_redeemed, op);
+    config_helper_call(config, request, call, on_redeemed, op);
 }
 
-static void handle_paths(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_paths(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__PathsRequest *in)
 {
-    (void)input;
-    (void)user;
+    (void)config, (void)in;
     config_reply_paths(request, "auth-url login");
 }
 
+ATL_HANDLERS(access_v1_Openid, struct config_service, .ListOpenidPaths = handle_paths,
+             .OpenidUrl = handle_url, .OpenidLogin = handle_login);
+
 void config_serve_openid(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListOpenidPaths", handle_paths}, {"OpenidUrl", handle_url}, {"OpenidLogin", handle_login}};
-    atl_bus_serve(config->bus, &atl_svc_access_v1_Openid, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, access_v1_Openid, config);
 }

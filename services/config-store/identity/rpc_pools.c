@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/pool/v1/pool.msg.h"
+#include "bus/handlers.h"
 #include "config.h"
 #include "core/identity/names.h"
 #include "core/identity/rights.h"
@@ -83,14 +84,13 @@ static char *comment_of(const struct atl_pool *pool, struct atl_arena *arena)
     return pool->comment[0] != '\0' ? atl_arena_strdup(arena, pool->comment) : NULL;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_list(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Pool__V1__ListPoolsRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Pool__V1__ListPoolsRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
-        return;
+        return ATL_OK;
     atl_privs audit = atl_priv_from_text("Pool.Audit");
     const struct atl_acl *acl = subject.acl;
     const struct config_pools pools = config_pools_read(config_store_tree(config->store), acl, arena);
@@ -116,24 +116,20 @@ static void handle_list(struct atl_request *request, const ProtobufCMessage *inp
         reply.entry[reply.n_entry++] = row;
     }
     if (params->poolid != NULL && reply.n_entry == 0)
-        config_refuse(request, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
-    else
-        atl_request_reply(request, &reply.base);
+        return atl_fail(err, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get(struct config_service *config, struct atl_request *request,
+                                const Atoll__Pool__V1__GetPoolRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Pool__V1__GetPoolRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
-        return;
+        return ATL_OK;
     const struct atl_pool *pool = atl_acl_pool(subject.acl, params->poolid);
-    if (pool == NULL) {
-        config_refuse(request, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
-        return;
-    }
+    if (pool == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
     struct members members = find_members(config, &subject, pool, params->type, arena);
     Atoll__Pool__V1__GetPoolReply reply = pb_pool_get_pool_reply();
     reply.poolid = params->poolid;
@@ -155,7 +151,7 @@ static void handle_get(struct atl_request *request, const ProtobufCMessage *inpu
         entry->state = from->state;
         reply.members[reply.n_members++] = entry;
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- changing
@@ -184,14 +180,12 @@ static bool create_pool(struct config_edit *edit, const void *input)
            config_edit_finish_users(edit);
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_create(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Pool__V1__CreatePoolRequest *params, struct atl_error *err)
 {
-    const Atoll__Pool__V1__CreatePoolRequest *params = (const void *)input;
-    struct atl_error error;
-    if (config_name_check("poolid", params->poolid, &error) == ATL_OK)
-        config_edit_run(user, request, create_pool, params);
-    else
-        atl_request_fail(request, &error, NULL);
+    ATL_TRY(config_name_check("poolid", params->poolid, err));
+    config_edit_run(config, request, create_pool, params);
+    return ATL_OK;
 }
 
 struct pool_change { /* common to UpdatePool and UpdatePoolById */
@@ -324,10 +318,10 @@ static void update_pool(struct config_service *config, struct atl_request *reque
                     atl_arena_copy(atl_request_arena(request), change, sizeof *change));
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct config_service *config, struct atl_request *request,
+                          const Atoll__Pool__V1__UpdatePoolRequest *params)
 {
-    const Atoll__Pool__V1__UpdatePoolRequest *params = (const void *)input;
-    update_pool(user, request,
+    update_pool(config, request,
                 &(const struct pool_change){.poolid = params->poolid,
                                             .vms = params->vms,
                                             .storages = params->storage,
@@ -337,10 +331,10 @@ static void handle_update(struct atl_request *request, const ProtobufCMessage *i
                                             .move = params->has_allow_move && params->allow_move});
 }
 
-static void handle_update_by_id(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update_by_id(struct config_service *config, struct atl_request *request,
+                                const Atoll__Pool__V1__UpdatePoolByIdRequest *params)
 {
-    const Atoll__Pool__V1__UpdatePoolByIdRequest *params = (const void *)input;
-    update_pool(user, request,
+    update_pool(config, request,
                 &(const struct pool_change){.poolid = params->poolid,
                                             .vms = params->vms,
                                             .storages = params->storage,
@@ -375,29 +369,24 @@ static bool delete_pool(struct config_edit *edit, const void *params)
     return config_pool_guard_forget(edit, poolid) && config_edit_finish_users(edit);
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct config_service *config, struct atl_request *request,
+                          const Atoll__Pool__V1__DeletePoolRequest *in)
 {
-    config_edit_run(user, request, delete_pool,
-                    ((const Atoll__Pool__V1__DeletePoolRequest *)(const void *)input)->poolid);
+    config_edit_run(config, request, delete_pool, in->poolid);
 }
 
-static void handle_delete_by_id(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete_by_id(struct config_service *config, struct atl_request *request,
+                                const Atoll__Pool__V1__DeletePoolByIdRequest *in)
 {
-    config_edit_run(user, request, delete_pool,
-                    ((const Atoll__Pool__V1__DeletePoolByIdRequest *)(const void *)input)->poolid);
+    config_edit_run(config, request, delete_pool, in->poolid);
 }
+
+ATL_HANDLERS(pool_v1_Pools, struct config_service, .ListPools_try = handle_list,
+             .CreatePool_try = handle_create, .UpdatePool = handle_update, .DeletePool = handle_delete,
+             .GetPool_try = handle_get, .UpdatePoolById = handle_update_by_id,
+             .DeletePoolById = handle_delete_by_id, .CheckGrowth_try = config_handle_check_growth);
 
 void config_serve_pools(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListPools", handle_list},
-        {"CreatePool", handle_create},
-        {"UpdatePool", handle_update},
-        {"DeletePool", handle_delete},
-        {"GetPool", handle_get},
-        {"UpdatePoolById", handle_update_by_id},
-        {"DeletePoolById", handle_delete_by_id},
-        {"CheckGrowth", config_handle_check_growth},
-    };
-    atl_bus_serve(config->bus, &atl_svc_pool_v1_Pools, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, pool_v1_Pools, config);
 }

@@ -5,6 +5,7 @@
 
 #include "atoll/access/v1/access.msg.h"
 #include "atoll/access/v1/realms.msg.h"
+#include "bus/handlers.h"
 #include "core/identity/sync_jobs.h"
 #include "identity/factor_files.h"
 #include "identity/helper.h"
@@ -13,10 +14,10 @@
 
 /* --- showing --- */
 
-void config_handle_list_domains(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_domains(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__ListDomainsRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     (void)config_store_tree(config->store);
     const struct config_sections realms = config_current_realms(config, arena);
@@ -40,10 +41,10 @@ void config_handle_list_domains(struct atl_request *request, const ProtobufCMess
     atl_request_reply(request, &reply.base);
 }
 
-void config_handle_get_domain(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_get_domain(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Access__V1__GetDomainRequest *params,
+                                       struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__GetDomainRequest *params = (const void *)input;
     (void)config_store_tree(config->store);
     size_t size = 0;
     const char *text = config_text_ahead(config, CONFIG_DOMAINS, &size);
@@ -52,10 +53,8 @@ void config_handle_get_domain(struct atl_request *request, const ProtobufCMessag
     for (size_t i = 0; i < warnings.count; i++)
         atl_request_warn(request, "%s", warnings.items[i].text);
     const Atoll__Access__V1__Realm *realm = config_realms_find(&realms, params->realm);
-    if (realm == NULL) {
-        config_refuse(request, ATL_E_ABSENT, "realm", "domain '%s' does not exist", params->realm);
-        return;
-    }
+    if (realm == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", params->realm);
     char digest[ATL_DIGEST_SIZE];
     atl_digest(text, size, digest);
     Atoll__Access__V1__GetDomainReply reply = pb_access_get_domain_reply();
@@ -70,7 +69,7 @@ void config_handle_get_domain(struct atl_request *request, const ProtobufCMessag
     if (atl_authorizer_require(config->authorizer, atl_request_principal(request), "/access/realm",
                                (const char *const[]){"Realm.Allocate", NULL}, NULL) != ATL_OK)
         reply.server->issuer_url = atl_url_mask_password(reply.server->issuer_url, warnings.arena);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- adding, changing and testing --- */
@@ -224,35 +223,37 @@ static void save_realm(struct realm_op given, bool checks_connection)
         config_edit_run(op->config, op->request, store_realm, op);
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_create(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__CreateDomainRequest *params)
 {
-    const Atoll__Access__V1__CreateDomainRequest *params = (const void *)input;
-    save_realm((struct realm_op){user, request, input, params->realm, params->type, params->password, NULL},
+    save_realm((struct realm_op){config, request, &params->base, params->realm, params->type,
+                                 params->password, NULL},
                params->check_connection);
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__UpdateDomainRequest *params)
 {
-    const Atoll__Access__V1__UpdateDomainRequest *params = (const void *)input;
-    save_realm((struct realm_op){user, request, input, params->realm, NULL, params->password, params->digest},
+    save_realm((struct realm_op){config, request, &params->base, params->realm, NULL, params->password,
+                                 params->digest},
                params->check_connection);
 }
 
-static void handle_test(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_test(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Access__V1__TestDomainRequest *params, struct atl_error *err)
 {
-    const Atoll__Access__V1__TestDomainRequest *params = (const void *)input;
-    const struct realm_op op = {user, request, input, params->realm, params->type, params->password, NULL};
+    const struct realm_op op = {config,       request,          &params->base, params->realm,
+                                params->type, params->password, NULL};
     Atoll__Access__V1__SyncOptions *options = pb_access_sync_options_new(atl_request_arena(request));
     struct draft draft = {0};
-    struct atl_error error;
     pb_access_sync_options_set_scope(options, "both");
     pb_access_sync_options_set_remove_vanished(options, "none");
-    if (draft_realm(&op, &draft, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else if (config_realm_is_builtin(draft.realm))
-        config_refuse(request, ATL_E_INVALID, "realm", "a built-in realm has no server to test");
+    ATL_TRY(draft_realm(&op, &draft, err));
+    if (config_realm_is_builtin(draft.realm))
+        return atl_fail(err, ATL_E_INVALID, "realm", "a built-in realm has no server to test");
     else
-        config_sync_preview(user, request, call_for(&op, &draft, "ldap-list"), options);
+        config_sync_preview(config, request, call_for(&op, &draft, "ldap-list"), options);
+    return ATL_OK;
 }
 
 /* --- removing --- */
@@ -292,26 +293,20 @@ static bool delete_realm(struct config_edit *edit, const void *input)
     return false;
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct config_service *config, struct atl_request *request,
+                          const Atoll__Access__V1__DeleteDomainRequest *in)
 {
-    config_edit_run(user, request, delete_realm, input);
+    config_edit_run(config, request, delete_realm, &in->base);
 }
+
+ATL_HANDLERS(access_v1_Realms, struct config_service, .CreateDomain = handle_create,
+             .UpdateDomain = handle_update, .DeleteDomain = handle_delete, .TestDomain_try = handle_test,
+             .SyncDomain_try = config_handle_sync, .PreviewSync_try = config_handle_preview_sync,
+             .ApplySync = config_handle_apply_sync, .ListSyncJobs = config_handle_list_sync_jobs,
+             .GetSyncJob = config_handle_get_sync_job, .CreateSyncJob = config_handle_create_sync_job,
+             .UpdateSyncJob = config_handle_update_sync_job, .DeleteSyncJob = config_handle_delete_sync_job);
 
 void config_serve_realms(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"CreateDomain", handle_create},
-        {"UpdateDomain", handle_update},
-        {"DeleteDomain", handle_delete},
-        {"TestDomain", handle_test},
-        {"SyncDomain", config_handle_sync},
-        {"PreviewSync", config_handle_preview_sync},
-        {"ApplySync", config_handle_apply_sync},
-        {"ListSyncJobs", config_handle_list_sync_jobs},
-        {"GetSyncJob", config_handle_get_sync_job},
-        {"CreateSyncJob", config_handle_create_sync_job},
-        {"UpdateSyncJob", config_handle_update_sync_job},
-        {"DeleteSyncJob", config_handle_delete_sync_job},
-    };
-    atl_bus_serve(config->bus, &atl_svc_access_v1_Realms, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, access_v1_Realms, config);
 }

@@ -2,18 +2,27 @@
 #ifndef CONFIG_IDENTITY_RPC_REALMS_H
 #define CONFIG_IDENTITY_RPC_REALMS_H
 
+#include "atoll/access/v1/access.atl.h"
+#include "atoll/access/v1/realms.atl.h"
 #include "config.h"
 #include "core/identity/realms.h"
 #include "task/task.h"
 
 #define CONFIG_SYNC_TASK "auth-realm-sync"
 
-atl_handler_fn config_handle_list_domains;
-atl_handler_fn config_handle_get_domain;
+void config_handle_list_domains(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__ListDomainsRequest *in);
+enum atl_code config_handle_get_domain(struct config_service *config, struct atl_request *request,
+                                       const Atoll__Access__V1__GetDomainRequest *params,
+                                       struct atl_error *err);
 
-atl_handler_fn config_handle_sync;
-atl_handler_fn config_handle_preview_sync;
-atl_handler_fn config_handle_apply_sync;
+enum atl_code config_handle_sync(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Access__V1__SyncDomainRequest *params, struct atl_error *err);
+enum atl_code config_handle_preview_sync(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Access__V1__PreviewSyncRequest *params,
+                                         struct atl_error *err);
+void config_handle_apply_sync(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ApplySyncRequest *in);
 /* Runs the job ldap-list, and answers with what a synchronisation would change. */
 void config_sync_preview(struct config_service *config, struct atl_request *request,
                          Atoll__Access__V1__HelperRequest *call, Atoll__Access__V1__SyncOptions *options);
@@ -25,11 +34,16 @@ ATL_MUST_CHECK enum atl_code config_sync_prepare(const struct config_service *co
                                                  struct atl_error *err);
 atl_task_fn config_task_sync;
 
-atl_handler_fn config_handle_list_sync_jobs;
-atl_handler_fn config_handle_get_sync_job;
-atl_handler_fn config_handle_create_sync_job;
-atl_handler_fn config_handle_update_sync_job;
-atl_handler_fn config_handle_delete_sync_job;
+void config_handle_list_sync_jobs(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Access__V1__ListSyncJobsRequest *in);
+void config_handle_get_sync_job(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__SyncJobRequest *in);
+void config_handle_create_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__CreateSyncJobRequest *in);
+void config_handle_update_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__UpdateSyncJobRequest *in);
+void config_handle_delete_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__SyncJobRequest *in);
 
 struct config_sync_scheduler;
 struct config_sync_scheduler *config_sync_scheduler_new(struct config_service *config);

@@ -31,12 +31,13 @@ static struct atl_role *find_custom(struct atl_request *request, const struct at
     return NULL;
 }
 
-void config_handle_list_roles(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_roles(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ListRolesRequest *in)
 {
-    (void)input;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    if (!config_get_subject(user, request, &subject))
+    if (!config_get_subject(config, request, &subject))
         return;
     const struct atl_acl *acl = subject.acl;
     struct atl_list names = {0};
@@ -57,12 +58,12 @@ void config_handle_list_roles(struct atl_request *request, const ProtobufCMessag
     atl_request_reply(request, &reply.base);
 }
 
-void config_handle_get_role(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_get_role(struct config_service *config, struct atl_request *request,
+                            const Atoll__Access__V1__GetRoleRequest *params)
 {
-    const Atoll__Access__V1__GetRoleRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
-    if (!config_get_subject(user, request, &subject))
+    if (!config_get_subject(config, request, &subject))
         return;
     const struct atl_acl *acl = subject.acl;
     if (atl_builtin_role(params->roleid) == NULL && find_custom(request, acl, params->roleid) == NULL)
@@ -119,9 +120,10 @@ static bool create_role(struct config_edit *edit, const void *input)
     return finish_role(edit, atl_acl_add_role(edit->acl, id), params->privs);
 }
 
-void config_handle_create_role(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_create_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__CreateRoleRequest *in)
 {
-    config_edit_run(user, request, create_role, input);
+    config_edit_run(config, request, create_role, &in->base);
 }
 
 static bool update_role(struct config_edit *edit, const void *input)
@@ -135,9 +137,10 @@ static bool update_role(struct config_edit *edit, const void *input)
     return finish_role(edit, role, params->privs);
 }
 
-void config_handle_update_role(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_update_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__UpdateRoleRequest *in)
 {
-    config_edit_run(user, request, update_role, input);
+    config_edit_run(config, request, update_role, &in->base);
 }
 
 static bool delete_role(struct config_edit *edit, const void *input)
@@ -149,7 +152,8 @@ static bool delete_role(struct config_edit *edit, const void *input)
     return config_edit_may_grant(edit, "/") && config_edit_finish_users(edit);
 }
 
-void config_handle_delete_role(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_delete_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__DeleteRoleRequest *in)
 {
-    config_edit_run(user, request, delete_role, input);
+    config_edit_run(config, request, delete_role, &in->base);
 }

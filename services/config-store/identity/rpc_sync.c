@@ -27,25 +27,21 @@ enum atl_code config_sync_prepare(const struct config_service *config, const cha
     return ATL_OK;
 }
 
-void config_handle_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_sync(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Access__V1__SyncDomainRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__SyncDomainRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Access__V1__SyncOptions options =
         params->options != NULL ? *params->options : pb_access_sync_options();
     Atoll__Access__V1__SyncWork *work = NULL;
-    struct atl_error error;
     if (options.remove_vanished == NULL && (params->has_full || params->has_purge))
         options.remove_vanished = config_sync_older_options(params->full, params->purge, arena);
-    if (config_sync_prepare(config, params->realm, &options, arena, &work, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(config_sync_prepare(config, params->realm, &options, arena, &work, err));
     pb_access_sync_work_set_dry_run(work, params->dry_run);
     atl_task_reply(
         config_cluster_task_runner(config->cluster), request,
         (struct atl_task_start){.type = CONFIG_SYNC_TASK, .id = params->realm, .spec = &work->base});
+    return ATL_OK;
 }
 
 /* --- previews --- */
@@ -83,16 +79,15 @@ void config_sync_preview(struct config_service *config, struct atl_request *requ
                        atl_arena_copy(atl_request_arena(request), &op, sizeof op));
 }
 
-void config_handle_preview_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_preview_sync(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Access__V1__PreviewSyncRequest *params,
+                                         struct atl_error *err)
 {
-    const Atoll__Access__V1__PreviewSyncRequest *params = (const void *)input;
     Atoll__Access__V1__SyncWork *work = NULL;
-    struct atl_error error;
-    if (config_sync_prepare(user, params->realm, params->options, atl_request_arena(request), &work,
-                            &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        config_sync_preview(user, request, work->helper, work->options);
+    ATL_TRY(
+        config_sync_prepare(config, params->realm, params->options, atl_request_arena(request), &work, err));
+    config_sync_preview(config, request, work->helper, work->options);
+    return ATL_OK;
 }
 
 /* --- storing --- */
@@ -144,7 +139,8 @@ static bool apply_listing(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_apply_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_apply_sync(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ApplySyncRequest *in)
 {
-    config_edit_run(user, request, apply_listing, input);
+    config_edit_run(config, request, apply_listing, &in->base);
 }

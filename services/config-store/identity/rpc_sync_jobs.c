@@ -47,10 +47,10 @@ static Atoll__Access__V1__SyncJobRow *row_of(const struct config_service *config
     return row;
 }
 
-void config_handle_list_sync_jobs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_sync_jobs(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Access__V1__ListSyncJobsRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     (void)config_store_tree(config->store);
     const struct config_sections jobs = read_jobs(config, request);
     Atoll__Access__V1__ListSyncJobsReply reply = pb_access_list_sync_jobs_reply();
@@ -64,13 +64,12 @@ void config_handle_list_sync_jobs(struct atl_request *request, const ProtobufCMe
     atl_request_reply(request, &reply.base);
 }
 
-void config_handle_get_sync_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_get_sync_job(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__SyncJobRequest *in)
 {
-    struct config_service *config = user;
     (void)config_store_tree(config->store);
     const struct config_sections jobs = read_jobs(config, request);
-    const struct atl_section *section =
-        need_job(request, &jobs, ((const Atoll__Access__V1__SyncJobRequest *)input)->id);
+    const struct atl_section *section = need_job(request, &jobs, in->id);
     if (section != NULL)
         atl_request_reply(request,
                           &row_of(config, config_sync_job_of(section, jobs.arena), jobs.arena)->base);
@@ -155,17 +154,20 @@ static bool delete_job(struct config_edit *edit, const void *input)
     return finish_jobs(edit, &jobs);
 }
 
-void config_handle_create_sync_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_create_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__CreateSyncJobRequest *in)
 {
-    config_edit_run(user, request, create_job, input);
+    config_edit_run(config, request, create_job, &in->base);
 }
 
-void config_handle_update_sync_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_update_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__UpdateSyncJobRequest *in)
 {
-    config_edit_run(user, request, update_job, input);
+    config_edit_run(config, request, update_job, &in->base);
 }
 
-void config_handle_delete_sync_job(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_delete_sync_job(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__SyncJobRequest *in)
 {
-    config_edit_run(user, request, delete_job, input);
+    config_edit_run(config, request, delete_job, &in->base);
 }

@@ -23,17 +23,15 @@ static void no_such_token(struct atl_request *request, const char *id)
     config_refuse(request, ATL_E_ABSENT, "tokenid", "no such token '%s'", id);
 }
 
-void config_handle_list_tokens(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_list_tokens(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__ListTokensRequest *params,
+                                        struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__ListTokensRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
-    if (atl_acl_user(acl, params->userid) == NULL && strcmp(params->userid, "root@pam") != 0) {
-        config_refuse(request, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
-        return;
-    }
+    if (atl_acl_user(acl, params->userid) == NULL && strcmp(params->userid, "root@pam") != 0)
+        return atl_fail(err, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
     const char *prefix = full_id(request, params->userid, "");
     Atoll__Access__V1__ListTokensReply reply = pb_access_list_tokens_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__TokensRow *, acl->token_count + 1);
@@ -48,13 +46,12 @@ void config_handle_list_tokens(struct atl_request *request, const ProtobufCMessa
         pb_access_tokens_row_set_privsep(row, token->separate);
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-void config_handle_get_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_get_token(struct config_service *config, struct atl_request *request,
+                             const Atoll__Access__V1__GetTokenRequest *params)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__GetTokenRequest *params = (const void *)input;
     (void)config_store_tree(config->store);
     const char *id = full_id(request, params->userid, params->tokenid);
     const struct atl_token *token = atl_acl_token(atl_authorizer_acl(config->authorizer), id);
@@ -176,9 +173,10 @@ static bool create_token(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_create_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_create_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__CreateTokenRequest *in)
 {
-    config_edit_run(user, request, create_token, input);
+    config_edit_run(config, request, create_token, &in->base);
 }
 
 static void reply_updated(const struct config_store_result *result, void *user)
@@ -248,9 +246,10 @@ static bool update_token(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_update_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_update_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__UpdateTokenRequest *in)
 {
-    config_edit_run(user, request, update_token, input);
+    config_edit_run(config, request, update_token, &in->base);
 }
 
 static bool delete_token(struct config_edit *edit, const void *input)
@@ -270,7 +269,8 @@ static bool delete_token(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_delete_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_delete_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__DeleteTokenRequest *in)
 {
-    config_edit_run(user, request, delete_token, input);
+    config_edit_run(config, request, delete_token, &in->base);
 }

@@ -123,10 +123,9 @@ static void add_login_state(const struct config_service *config, const struct co
         pb_access_users_row_set_tfa_locked_until(row, factors->locked_until);
 }
 
-void config_handle_list_users(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_users(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ListUsersRequest *params)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__ListUsersRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
@@ -178,18 +177,15 @@ static char *tokens_json(const struct atl_acl *acl, const char *userid, struct a
     return copy;
 }
 
-void config_handle_get_user(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_get_user(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Access__V1__GetUserRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__GetUserRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     const struct atl_user *found = atl_acl_user(acl, params->userid);
-    if (found == NULL) {
-        config_refuse(request, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
-        return;
-    }
+    if (found == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
     Atoll__Access__V1__GetUserReply reply = pb_access_get_user_reply();
     pb_access_get_user_reply_set_enable(&reply, found->enabled);
     pb_access_get_user_reply_set_expire(&reply, found->expire);
@@ -205,7 +201,7 @@ void config_handle_get_user(struct atl_request *request, const ProtobufCMessage 
         if (atl_list_has(&acl->groups[i].members, params->userid))
             reply.groups[reply.n_groups++] = atl_arena_strdup(arena, acl->groups[i].id);
     reply.tokens = tokens_json(acl, params->userid, arena);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- changing
@@ -330,36 +326,27 @@ static void on_created_hash(const struct config_check_result *result, void *user
     config_edit_run(create_op->config, create_op->request, create_user, create_op);
 }
 
-void config_handle_create_user(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_create_user(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__CreateUserRequest *params,
+                                        struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__CreateUserRequest *params = (const void *)input;
     struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);
     *create_op = (struct create_op){.config = config, .request = request, .input = params};
     const char *realm = strrchr(params->userid, '@');
-    struct atl_error error;
     const struct config_sections realms = config_current_realms(config, atl_request_arena(request));
-    if (realm == NULL || config_realms_find(&realms, realm + 1) == NULL) {
-        config_refuse(request, ATL_E_INVALID, "userid", "'%s' is not NAME@REALM of a realm that exists",
-                      params->userid);
-        return;
-    }
-    if (config_name_check_user(params->userid, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    if (realm == NULL || config_realms_find(&realms, realm + 1) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "userid", "'%s' is not NAME@REALM of a realm that exists",
+                        params->userid);
+    ATL_TRY(config_name_check_user(params->userid, err));
     if (params->password == NULL) {
         config_edit_run(config, request, create_user, create_op);
-        return;
+        return ATL_OK;
     }
-    if (strcmp(realm, "@pve") != 0) {
-        config_refuse(request, ATL_E_INVALID, "password", "realm '%s' manages its own passwords", realm + 1);
-        return;
-    }
+    if (strcmp(realm, "@pve") != 0)
+        return atl_fail(err, ATL_E_INVALID, "password", "realm '%s' manages its own passwords", realm + 1);
     const struct config_check check = {.user = params->userid, .hash_new = params->password};
-    if (config_checker_run(config_identity_checker(config->identity), &check, on_created_hash, create_op,
-                           &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
+    return config_checker_run(config_identity_checker(config->identity), &check, on_created_hash, create_op,
+                              err);
 }
 
 static bool update_user(struct config_edit *edit, const void *input)
@@ -389,9 +376,10 @@ static bool update_user(struct config_edit *edit, const void *input)
     return config_edit_finish_users(edit);
 }
 
-void config_handle_update_user(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_update_user(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__UpdateUserRequest *in)
 {
-    config_edit_run(user, request, update_user, input);
+    config_edit_run(config, request, update_user, &in->base);
 }
 
 static bool delete_user(struct config_edit *edit, const void *input)
@@ -413,13 +401,14 @@ static bool delete_user(struct config_edit *edit, const void *input)
     return true;
 }
 
-void config_handle_delete_user(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_delete_user(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__DeleteUserRequest *params,
+                                        struct atl_error *err)
 {
-    const Atoll__Access__V1__DeleteUserRequest *params = (const void *)input;
     if (strcmp(params->userid, "root@pam") == 0)
-        config_refuse(request, ATL_E_STATE, "userid", "delete user failed: root@pam cannot be deleted");
-    else
-        config_edit_run(user, request, delete_user, params);
+        return atl_fail(err, ATL_E_STATE, "userid", "delete user failed: root@pam cannot be deleted");
+    config_edit_run(config, request, delete_user, params);
+    return ATL_OK;
 }
 
 /* --- passwords
@@ -497,10 +486,10 @@ static bool may_change_by_pam(struct atl_request *request,
     return true;
 }
 
-void config_handle_change_password(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_change_password(struct config_service *config, struct atl_request *request,
+                                            const Atoll__Access__V1__ChangePasswordRequest *params,
+                                            struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Access__V1__ChangePasswordRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     const char *caller = atl_request_principal(request)->user;
     const char *realm = strrchr(params->userid, '@');
@@ -509,18 +498,14 @@ void config_handle_change_password(struct atl_request *request, const ProtobufCM
         .config = config, .request = request, .userid = params->userid, .password = params->password};
     update_op->by_pam = realm != NULL && strcmp(realm, "@pam") == 0;
     if (update_op->by_pam && !may_change_by_pam(request, params))
-        return;
-    if (!update_op->by_pam && (realm == NULL || strcmp(realm, "@pve") != 0)) {
-        config_refuse(request, ATL_E_INVALID, "userid", "'%s' is not in a realm with passwords (pam, pve)",
-                      params->userid);
-        return;
-    }
+        return ATL_OK;
+    if (!update_op->by_pam && (realm == NULL || strcmp(realm, "@pve") != 0))
+        return atl_fail(err, ATL_E_INVALID, "userid", "'%s' is not in a realm with passwords (pam, pve)",
+                        params->userid);
     bool own = caller != NULL && strcmp(caller, params->userid) == 0;
-    if (own && params->confirmation_password == NULL) {
-        config_refuse(request, ATL_E_INVALID, "confirmation-password",
-                      "is required: give your current password");
-        return;
-    }
+    if (own && params->confirmation_password == NULL)
+        return atl_fail(err, ATL_E_INVALID, "confirmation-password",
+                        "is required: give your current password");
     if (update_op->by_pam)
         run_checker(update_op, &(const struct config_check){.user = caller,
                                                             .password = params->confirmation_password,
@@ -529,4 +514,5 @@ void config_handle_change_password(struct atl_request *request, const ProtobufCM
     else
         config_password_confirm(config, request, "confirmation-password", params->confirmation_password,
                                 on_confirmed, update_op);
+    return ATL_OK;
 }

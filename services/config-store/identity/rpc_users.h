@@ -2,31 +2,59 @@
 #ifndef CONFIG_IDENTITY_RPC_USERS_H
 #define CONFIG_IDENTITY_RPC_USERS_H
 
+#include "atoll/access/v1/access.atl.h"
 #include "config.h"
 
-atl_handler_fn config_handle_list_users;
-atl_handler_fn config_handle_create_user;
-atl_handler_fn config_handle_get_user;
-atl_handler_fn config_handle_update_user;
-atl_handler_fn config_handle_delete_user;
-atl_handler_fn config_handle_list_tokens;
-atl_handler_fn config_handle_get_token;
-atl_handler_fn config_handle_create_token;
-atl_handler_fn config_handle_update_token;
-atl_handler_fn config_handle_delete_token;
-atl_handler_fn config_handle_change_password;
-atl_handler_fn config_handle_login;
-atl_handler_fn config_handle_logout;
-atl_handler_fn config_handle_list_groups;
-atl_handler_fn config_handle_create_group;
-atl_handler_fn config_handle_get_group;
-atl_handler_fn config_handle_update_group;
-atl_handler_fn config_handle_delete_group;
-atl_handler_fn config_handle_list_roles;
-atl_handler_fn config_handle_create_role;
-atl_handler_fn config_handle_get_role;
-atl_handler_fn config_handle_update_role;
-atl_handler_fn config_handle_delete_role;
+void config_handle_list_users(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ListUsersRequest *params);
+enum atl_code config_handle_create_user(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__CreateUserRequest *params,
+                                        struct atl_error *err);
+enum atl_code config_handle_get_user(struct config_service *config, struct atl_request *request,
+                                     const Atoll__Access__V1__GetUserRequest *params, struct atl_error *err);
+void config_handle_update_user(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__UpdateUserRequest *in);
+enum atl_code config_handle_delete_user(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__DeleteUserRequest *params,
+                                        struct atl_error *err);
+enum atl_code config_handle_list_tokens(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__ListTokensRequest *params,
+                                        struct atl_error *err);
+void config_handle_get_token(struct config_service *config, struct atl_request *request,
+                             const Atoll__Access__V1__GetTokenRequest *params);
+void config_handle_create_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__CreateTokenRequest *in);
+void config_handle_update_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__UpdateTokenRequest *in);
+void config_handle_delete_token(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__DeleteTokenRequest *in);
+enum atl_code config_handle_change_password(struct config_service *config, struct atl_request *request,
+                                            const Atoll__Access__V1__ChangePasswordRequest *params,
+                                            struct atl_error *err);
+void config_handle_login(struct config_service *config, struct atl_request *request,
+                         const Atoll__Access__V1__LoginRequest *params);
+enum atl_code config_handle_logout(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Access__V1__LogoutRequest *in, struct atl_error *err);
+void config_handle_list_groups(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__ListGroupsRequest *in);
+void config_handle_create_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__CreateGroupRequest *in);
+void config_handle_get_group(struct config_service *config, struct atl_request *request,
+                             const Atoll__Access__V1__GetGroupRequest *params);
+void config_handle_update_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__UpdateGroupRequest *in);
+void config_handle_delete_group(struct config_service *config, struct atl_request *request,
+                                const Atoll__Access__V1__DeleteGroupRequest *in);
+void config_handle_list_roles(struct config_service *config, struct atl_request *request,
+                              const Atoll__Access__V1__ListRolesRequest *in);
+void config_handle_create_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__CreateRoleRequest *in);
+void config_handle_get_role(struct config_service *config, struct atl_request *request,
+                            const Atoll__Access__V1__GetRoleRequest *params);
+void config_handle_update_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__UpdateRoleRequest *in);
+void config_handle_delete_role(struct config_service *config, struct atl_request *request,
+                               const Atoll__Access__V1__DeleteRoleRequest *in);
 
 /* Answers with the paths below another one. names: separated by blanks. */
 void config_reply_paths(struct atl_request *request, const char *names);

@@ -9,6 +9,7 @@
 
 #include "atoll/export/v1/pve.msg.h"
 #include "atoll/import/v1/pve.msg.h"
+#include "bus/handlers.h"
 #include "cluster/cluster.h"
 #include "core/import/holds.h"
 #include "core/import/source.h"
@@ -80,24 +81,19 @@ static enum atl_code write_part(const char *path, const Atoll__Import__V1__Uploa
     return ATL_OK;
 }
 
-static void handle_upload(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_upload(struct config_imports *imports, struct atl_request *request,
+                                   const Atoll__Import__V1__UploadRequest *in, struct atl_error *err)
 {
-    const Atoll__Import__V1__UploadRequest *in = (const void *)input;
     Atoll__Import__V1__UploadReply reply = pb_import_upload_reply();
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-    struct atl_error error = {0};
     char id[ATL_UUID_SIZE];
-    if (!atl_base64_decode(in->data, &bytes) || bytes.length == 0) {
-        config_refuse(request, ATL_E_INVALID, "data", "is empty, or is not base64");
-        return;
-    }
+    if (!atl_base64_decode(in->data, &bytes) || bytes.length == 0)
+        return atl_fail(err, ATL_E_INVALID, "data", "is empty, or is not base64");
     if (in->upload == NULL)
-        remove_files(user, true);
+        remove_files(imports, true);
     reply.upload = in->upload != NULL ? in->upload : atl_random_uuid(id);
-    if (write_part(path_of(user, request, CONFIG_IMPORT_UPLOAD, reply.upload), in, &bytes, &error) == ATL_OK)
-        atl_request_reply(request, &reply.base);
-    else
-        atl_request_fail(request, &error, NULL);
+    ATL_TRY(write_part(path_of(imports, request, CONFIG_IMPORT_UPLOAD, reply.upload), in, &bytes, err));
+    return atl_request_reply(request, &reply.base);
 }
 
 static void start_task(const struct config_imports *imports, struct atl_request *request, const char *type,
@@ -109,107 +105,109 @@ static void start_task(const struct config_imports *imports, struct atl_request 
                    (struct atl_task_start){.type = type, .id = id, .spec = &work.base});
 }
 
-static void handle_import(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_import(struct config_imports *imports, struct atl_request *request,
+                          const Atoll__Import__V1__ImportRequest *params)
 {
-    Atoll__Import__V1__ImportRequest in = *(const Atoll__Import__V1__ImportRequest *)input;
+    Atoll__Import__V1__ImportRequest in = *params;
     Atoll__Import__V1__Work work = pb_import_work();
     if (in.token == NULL && (strchr(in.source, '/') != NULL ||
-                             access(path_of(user, request, CONFIG_IMPORT_UPLOAD, in.source), R_OK) != 0)) {
+                             access(path_of(imports, request, CONFIG_IMPORT_UPLOAD, in.source), R_OK) != 0)) {
         config_refuse(
             request, ATL_E_INVALID, "source",
             "this node has no such upload; upload the file again, or give token for a running cluster");
         return;
     }
     work.request = &in;
-    start_task(user, request, "pveimport", work);
+    start_task(imports, request, "pveimport", work);
 }
 
-static void handle_confirm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_confirm(struct config_imports *imports, struct atl_request *request,
+                           const Atoll__Import__V1__ConfirmRequest *params)
 {
-    Atoll__Import__V1__ConfirmRequest in = *(const Atoll__Import__V1__ConfirmRequest *)input;
+    Atoll__Import__V1__ConfirmRequest in = *params;
     Atoll__Import__V1__Work work = pb_import_work();
     work.confirm = &in;
-    start_task(user, request, "pveconfirm", work);
+    start_task(imports, request, "pveconfirm", work);
 }
 
-static void handle_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_cancel(struct config_imports *imports, struct atl_request *request,
+                          const Atoll__Import__V1__StatusRequest *in)
 {
-    (void)input;
-    start_task(user, request, "pvecancel", pb_import_work());
+    (void)in;
+    start_task(imports, request, "pvecancel", pb_import_work());
 }
 
-static void handle_export(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_export(struct config_imports *imports, struct atl_request *request,
+                          const Atoll__Export__V1__ExportRequest *in)
 {
-    (void)input;
-    start_task(user, request, "pveexport", pb_import_work());
+    (void)in;
+    start_task(imports, request, "pveexport", pb_import_work());
 }
 
-static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_status(struct config_imports *imports, struct atl_request *request,
+                          const Atoll__Import__V1__StatusRequest *in)
 {
-    const struct config_imports *imports = user;
+    (void)in;
     const struct config_holds holds =
         config_holds_read(config_store_tree(imports->config->store), atl_request_arena(request));
     const Atoll__Import__V1__Status status = config_holds_count(&holds);
-    (void)input;
     atl_request_reply(request, &status.base);
 }
 
-static void handle_report(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_report(struct config_imports *imports, struct atl_request *request,
+                                   const Atoll__Import__V1__ReportRequest *in, struct atl_error *err)
 {
-    const Atoll__Import__V1__ReportRequest *in = (const void *)input;
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     Atoll__Import__V1__Report *report = NULL;
-    if (atl_fs_read(path_of(user, request, CONFIG_IMPORT_REPORT, ""), CONFIG_SOURCE_BYTES_MAX, NULL, &bytes,
-                    NULL) == ATL_OK)
+    if (atl_fs_read(path_of(imports, request, CONFIG_IMPORT_REPORT, ""), CONFIG_SOURCE_BYTES_MAX, NULL,
+                    &bytes, NULL) == ATL_OK)
         report = (void *)atl_unpack(&atl_msg_import_v1_Report, bytes.data, bytes.length,
                                     atl_request_arena(request));
-    if (report == NULL || (in->upid != NULL && strcmp(in->upid, report->upid) != 0)) {
-        config_refuse(request, ATL_E_ABSENT, NULL, "this node has no report of %s",
-                      in->upid != NULL ? "that task" : "an import");
-        return;
-    }
+    if (report == NULL || (in->upid != NULL && strcmp(in->upid, report->upid) != 0))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no report of %s",
+                        in->upid != NULL ? "that task" : "an import");
     size_t seen = 0;
     size_t kept = 0;
     for (size_t i = 0; i < report->n_entries && kept < (in->has_limit ? in->limit : ENTRIES_MAX); i++)
         if ((in->level == NULL || strcmp(in->level, report->entries[i]->level) == 0) && seen++ >= in->start)
             report->entries[kept++] = report->entries[i];
     report->n_entries = kept;
-    atl_request_reply(request, &report->base);
+    return atl_request_reply(request, &report->base);
 }
 
-static void handle_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_read(struct config_imports *imports, struct atl_request *request,
+                                 const Atoll__Export__V1__ReadRequest *in, struct atl_error *err)
 {
-    const Atoll__Export__V1__ReadRequest *in = (const void *)input;
     Atoll__Export__V1__ReadReply reply = pb_export_read_reply();
-    ATL_CLOSE_AT_EXIT int fd = open(path_of(user, request, CONFIG_IMPORT_EXPORT, ""), O_RDONLY | O_CLOEXEC);
+    ATL_CLOSE_AT_EXIT int fd =
+        open(path_of(imports, request, CONFIG_IMPORT_EXPORT, ""), O_RDONLY | O_CLOEXEC);
     char *bytes = atl_arena_alloc(atl_request_arena(request), PART_BYTES);
     struct stat info = {0};
     const ssize_t size =
         fd >= 0 && fstat(fd, &info) == 0 ? pread(fd, bytes, PART_BYTES, (off_t)in->offset) : -1;
-    if (size < 0) {
-        config_refuse(request, ATL_E_ABSENT, NULL,
-                      "this node has no export; an export expires after an hour");
-        return;
-    }
+    if (size < 0)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no export; an export expires after an hour");
     reply.data = atl_base64_encode(bytes, (size_t)size, atl_request_arena(request));
     reply.size = (uint64_t)info.st_size;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(import_v1_Pve, struct config_imports, .Import = handle_import, .Upload_try = handle_upload,
+             .GetReport_try = handle_report, .GetStatus = handle_status, .Confirm = handle_confirm,
+             .Cancel = handle_cancel);
+
+ATL_HANDLERS(export_v1_Pve, struct config_imports, .Export = handle_export, .Read_try = handle_read);
 
 struct config_imports *config_imports_new(struct config_service *config)
 {
-    static const struct atl_handler import_handlers[] = {
-        {"Import", handle_import},    {"Upload", handle_upload},   {"GetReport", handle_report},
-        {"GetStatus", handle_status}, {"Confirm", handle_confirm}, {"Cancel", handle_cancel}};
-    static const struct atl_handler export_handlers[] = {{"Export", handle_export}, {"Read", handle_read}};
     struct config_imports *imports = atl_new0(struct config_imports);
     imports->config = config;
     imports->folder = atl_format("%s/import", config->program->state_dir);
     imports->program = atl_process_sibling_dup("atoll-import-pve");
     imports->sweep_timer = atl_loop_timer(config->loop, SWEEP_PERIOD, SWEEP_PERIOD, on_sweep, imports);
     (void)mkdir(imports->folder, 0700); /* if this fails, the first write reports it */
-    atl_bus_serve(config->bus, &atl_svc_import_v1_Pve, import_handlers, ATL_COUNT(import_handlers), imports);
-    atl_bus_serve(config->bus, &atl_svc_export_v1_Pve, export_handlers, ATL_COUNT(export_handlers), imports);
+    ATL_SERVE(config->bus, import_v1_Pve, imports);
+    ATL_SERVE(config->bus, export_v1_Pve, imports);
     return imports;
 }
 

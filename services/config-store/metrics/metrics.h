@@ -5,6 +5,7 @@
 #ifndef CONFIG_METRICS_METRICS_H
 #define CONFIG_METRICS_METRICS_H
 
+#include "atoll/metrics/v1/metrics.atl.h"
 #include "config.h"
 #include "core/metrics/export.h"
 #include "io/process.h"
@@ -49,7 +50,8 @@ void config_senders_tick(struct config_senders *senders, int64_t now_s);
 /* Adds the result of the last attempt to a server's row. */
 void config_senders_report(const struct config_senders *senders, Atoll__Metrics__V1__ServersRow *row);
 
-atl_handler_fn config_metrics_handle_prometheus;
+void config_metrics_handle_prometheus(struct config_metrics *metrics, struct atl_request *request,
+                                      const Atoll__Metrics__V1__GetPrometheusRequest *in);
 void config_metrics_fail_scrapes(struct config_metrics *metrics);
 
 void config_serve_metrics(struct config_metrics *metrics);

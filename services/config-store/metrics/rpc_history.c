@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "bus/handlers.h"
 #include "core/metrics/history.h"
 #include "metrics/metrics.h"
 #include "pure/codec.h"
@@ -205,16 +206,16 @@ static void handle_read(struct atl_request *request, const ProtobufCMessage *inp
     start_waiting(readers);
 }
 
+ATL_HANDLERS(metrics_v1_History, struct config_readers, .GetNodeData_any = handle_read,
+             .GetNodeGraph_any = handle_read, .GetVmData_any = handle_read, .GetVmGraph_any = handle_read,
+             .GetCtData_any = handle_read, .GetCtGraph_any = handle_read, .GetStorageData_any = handle_read,
+             .GetStorageGraph_any = handle_read);
+
 struct config_readers *config_readers_new(struct config_metrics *metrics)
 {
-    static const struct atl_handler handlers[] = {
-        {"GetNodeData", handle_read},    {"GetNodeGraph", handle_read},    {"GetVmData", handle_read},
-        {"GetVmGraph", handle_read},     {"GetCtData", handle_read},       {"GetCtGraph", handle_read},
-        {"GetStorageData", handle_read}, {"GetStorageGraph", handle_read},
-    };
     struct config_readers *readers = atl_new0(struct config_readers);
     readers->metrics = metrics;
-    atl_bus_serve(metrics->config->bus, &atl_svc_metrics_v1_History, handlers, ATL_COUNT(handlers), readers);
+    ATL_SERVE(metrics->config->bus, metrics_v1_History, readers);
     return readers;
 }
 

@@ -1,18 +1,19 @@
 /* The current figures and the cluster log, answered from memory. */
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "bus/handlers.h"
 #include "core/metrics/cluster_log.h"
 #include "metrics/metrics.h"
 #include "view/view.h"
 
 enum { LOG_DEFAULT = 50 };
 
-static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_index(struct config_metrics *metrics, struct atl_request *request,
+                         const Atoll__Metrics__V1__GetIndexRequest *in)
 {
+    (void)metrics, (void)in;
     static const char *const names[] = {"export", "prometheus", "server"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Metrics__V1__GetIndexReply reply = pb_metrics_get_index_reply();
-    (void)input;
-    (void)user;
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
         Atoll__Metrics__V1__IndexRow *row = pb_metrics_index_row_new(arena);
         pb_metrics_index_row_set_subdir(row, names[i]);
@@ -22,21 +23,19 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_export(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_export(struct config_metrics *metrics, struct atl_request *request,
+                          const Atoll__Metrics__V1__ExportRequest *in)
 {
-    const struct config_metrics *metrics = user;
     const struct config_export source = {.status = config_view_status(metrics->config->view),
                                          .recent = &metrics->recent,
                                          .local_node = metrics->config->program->node,
                                          .now = atl_clock_wall_seconds()};
-    atl_request_reply(request,
-                      &config_export_build(&source, (const void *)input, atl_request_arena(request))->base);
+    atl_request_reply(request, &config_export_build(&source, in, atl_request_arena(request))->base);
 }
 
-static void handle_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_log(struct config_metrics *metrics, struct atl_request *request,
+                       const Atoll__Metrics__V1__GetLogRequest *params)
 {
-    const struct config_metrics *metrics = user;
-    const Atoll__Metrics__V1__GetLogRequest *params = (const void *)input;
     struct atl_subject subject;
     if (!config_get_subject(metrics->config, request, &subject))
         return;
@@ -48,11 +47,10 @@ static void handle_log(struct atl_request *request, const ProtobufCMessage *inpu
     atl_request_reply(request, &reply->base);
 }
 
+ATL_HANDLERS(metrics_v1_Metrics, struct config_metrics, .GetIndex = handle_index, .Export = handle_export,
+             .GetPrometheus = config_metrics_handle_prometheus, .GetLog = handle_log);
+
 void config_serve_metrics(struct config_metrics *metrics)
 {
-    static const struct atl_handler handlers[] = {{"GetIndex", handle_index},
-                                                  {"Export", handle_export},
-                                                  {"GetPrometheus", config_metrics_handle_prometheus},
-                                                  {"GetLog", handle_log}};
-    atl_bus_serve(metrics->config->bus, &atl_svc_metrics_v1_Metrics, handlers, ATL_COUNT(handlers), metrics);
+    ATL_SERVE(metrics->config->bus, metrics_v1_Metrics, metrics);
 }

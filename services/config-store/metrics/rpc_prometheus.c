@@ -127,9 +127,9 @@ static void poll_node(struct config_scrape_op *op, const struct config_node_row 
                               on_services, poll);
 }
 
-void config_metrics_handle_prometheus(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_metrics_handle_prometheus(struct config_metrics *metrics, struct atl_request *request,
+                                      const Atoll__Metrics__V1__GetPrometheusRequest *in)
 {
-    struct config_metrics *metrics = user;
     struct atl_subject subject;
     if (!config_get_subject(metrics->config, request, &subject))
         return;
@@ -137,7 +137,7 @@ void config_metrics_handle_prometheus(struct atl_request *request, const Protobu
     op->next = metrics->scrapes;
     op->metrics = metrics;
     op->request = request;
-    op->only_node = ((const Atoll__Metrics__V1__GetPrometheusRequest *)input)->only_node;
+    op->only_node = in->only_node;
     metrics->scrapes = op;
     size_t count = 0;
     struct config_node_row *const *nodes =

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "bus/handlers.h"
 #include "core/metrics/servers.h"
 #include "metrics/metrics.h"
 #include "pure/digest.h"
@@ -22,13 +23,13 @@ static bool read_servers(const struct config_tree *tree, struct atl_request *req
     return false;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct config_metrics *metrics, struct atl_request *request,
+                        const Atoll__Metrics__V1__ListServersRequest *in)
 {
-    const struct config_metrics *metrics = user;
+    (void)in;
     struct config_servers servers;
     char digest[ATL_DIGEST_SIZE];
     size_t capacity = 0;
-    (void)input;
     if (!read_servers(config_store_tree(metrics->config->store), request, &servers, digest))
         return;
     Atoll__Metrics__V1__ListServersReply reply = pb_metrics_list_servers_reply();
@@ -51,21 +52,17 @@ static void handle_list(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get(struct config_metrics *metrics, struct atl_request *request,
+                                const Atoll__Metrics__V1__ServerRequest *params, struct atl_error *err)
 {
-    const struct config_metrics *metrics = user;
-    const Atoll__Metrics__V1__ServerRequest *params = (const void *)input;
     Atoll__Metrics__V1__GetServerReply reply = pb_metrics_get_server_reply();
     struct config_servers servers;
-    struct atl_error error;
     char digest[ATL_DIGEST_SIZE];
     if (!read_servers(config_store_tree(metrics->config->store), request, &servers, digest))
-        return;
+        return ATL_OK;
     reply.digest = digest;
-    if (config_servers_find(&servers, params->id, &reply.section, &error) == ATL_OK)
-        atl_request_reply(request, &reply.base);
-    else
-        atl_request_fail(request, &error, NULL);
+    ATL_TRY(config_servers_find(&servers, params->id, &reply.section, err));
+    return atl_request_reply(request, &reply.base);
 }
 
 /* Commits the servers and one token. token NULL: keep it; "": delete it. */
@@ -132,29 +129,29 @@ static bool delete_server(struct config_edit *edit, const void *input)
     return finish_edit(edit, &servers, params->id, "");
 }
 
-static void handle_create(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_create(struct config_metrics *metrics, struct atl_request *request,
+                          const Atoll__Metrics__V1__CreateServerRequest *in)
 {
-    const struct config_metrics *metrics = user;
-    config_edit_run(metrics->config, request, create_server, input);
+    config_edit_run(metrics->config, request, create_server, &in->base);
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct config_metrics *metrics, struct atl_request *request,
+                          const Atoll__Metrics__V1__UpdateServerRequest *in)
 {
-    const struct config_metrics *metrics = user;
-    config_edit_run(metrics->config, request, update_server, input);
+    config_edit_run(metrics->config, request, update_server, &in->base);
 }
 
-static void handle_delete(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_delete(struct config_metrics *metrics, struct atl_request *request,
+                          const Atoll__Metrics__V1__ServerRequest *in)
 {
-    const struct config_metrics *metrics = user;
-    config_edit_run(metrics->config, request, delete_server, input);
+    config_edit_run(metrics->config, request, delete_server, &in->base);
 }
+
+ATL_HANDLERS(metrics_v1_Servers, struct config_metrics, .ListServers = handle_list,
+             .GetServer_try = handle_get, .CreateServer = handle_create, .UpdateServer = handle_update,
+             .DeleteServer = handle_delete);
 
 void config_serve_metric_servers(struct config_metrics *metrics)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListServers", handle_list},    {"GetServer", handle_get},       {"CreateServer", handle_create},
-        {"UpdateServer", handle_update}, {"DeleteServer", handle_delete},
-    };
-    atl_bus_serve(metrics->config->bus, &atl_svc_metrics_v1_Servers, handlers, ATL_COUNT(handlers), metrics);
+    ATL_SERVE(metrics->config->bus, metrics_v1_Servers, metrics);
 }

@@ -1,5 +1,6 @@
 /* CatchUp and GetStatusFile, and the guard of the transactions of config-fs. */
 #include "atoll/store/v1/mount.msg.h"
+#include "bus/handlers.h"
 #include "cluster/cluster.h"
 #include "core/mount/guard.h"
 #include "core/mount/status_files.h"
@@ -64,13 +65,13 @@ static void answer_catch_up(enum atl_code code, const struct atl_error *error, v
     atl_request_reply(op->request, &reply.base);
 }
 
-static void handle_catch_up(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_catch_up(struct config_service *config, struct atl_request *request,
+                            const Atoll__Store__V1__CatchUpRequest *params)
 {
-    const Atoll__Store__V1__CatchUpRequest *params = (const void *)input;
     struct catch_up_op *op = atl_arena_new(atl_request_arena(request), struct catch_up_op);
     bool writable = false;
     *op = (struct catch_up_op){
-        .config = user, .request = request, .from = atl_revision_from_message(params->from)};
+        .config = config, .request = request, .from = atl_revision_from_message(params->from)};
     (void)config_store_age(op->config->store, &writable);
     if (writable)
         config_store_confirm(op->config->store, answer_catch_up, op);
@@ -99,10 +100,9 @@ static void add_membership(const struct atl_membership *now, struct atl_arena *a
     state->member_count = now->count;
 }
 
-static void handle_status_file(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_status_file(struct config_service *config, struct atl_request *request,
+                               const Atoll__Store__V1__StatusFileRequest *params)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__StatusFileRequest *params = (const void *)input;
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     struct config_mount_state state = {.tree = config_store_tree(config->store),
                                        .status = config_view_status(config->view),
@@ -116,10 +116,11 @@ static void handle_status_file(struct atl_request *request, const ProtobufCMessa
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(store_v1_Mount, struct config_service, .CatchUp = handle_catch_up,
+             .GetStatusFile = handle_status_file);
+
 void config_serve_mount(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {{"CatchUp", handle_catch_up},
-                                                  {"GetStatusFile", handle_status_file}};
     started_s = atl_clock_wall_seconds();
-    atl_bus_serve(config->bus, &atl_svc_store_v1_Mount, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, store_v1_Mount, config);
 }

@@ -39,10 +39,9 @@ bool config_lists_content(const struct atl_request *request, const char *path)
     return !secret || strcmp(atl_request_principal(request)->service, "cli") != 0;
 }
 
-void config_handle_show(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_show(struct config_service *config, struct atl_request *request,
+                        const Atoll__Store__V1__ShowRequest *show)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__ShowRequest *show = (const void *)input;
     const struct config_file *file = config_tree_get(config_store_tree(config->store), show->path);
     if (file != NULL)
         warn_about_file(request, file->path, file->bytes, file->size);
@@ -84,10 +83,9 @@ static bool admit_node(const struct config_service *config, struct atl_request *
     return false;
 }
 
-void config_handle_edit(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_edit(struct config_service *config, struct atl_request *request,
+                        const Atoll__Store__V1__EditRequest *edit)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__EditRequest *edit = (const void *)input;
     if (!admit_path(request, edit->path) || !admit_node(config, request, edit->path, edit->force))
         return;
     if (config_tree_get(config_store_tree(config->store), edit->path) != NULL) {
@@ -129,15 +127,14 @@ static void store_file(struct config_service *config, struct atl_request *reques
     config_run_txn(config, request, &single->txn);
 }
 
-void config_handle_put(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_put(struct config_service *config, struct atl_request *request,
+                                const Atoll__Store__V1__PutRequest *put, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__PutRequest *put = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_warnings warnings = {.arena = arena, .file = put->source};
     ProtobufCBinaryData content = put->content;
     if (!admit_path(request, put->path) || !admit_node(config, request, put->path, put->force))
-        return;
+        return ATL_OK;
     bool checked = config_file_check(put->path, content.data, content.len, &warnings);
     if (content.len == 0 && !put->force) /* a failed export must not erase the configuration */
         atl_warnings_add(&warnings, 0, NULL, "the file is empty");
@@ -146,8 +143,7 @@ void config_handle_put(struct atl_request *request, const ProtobufCMessage *inpu
     if (warnings.count > 0 && (!put->force || text == NULL)) {
         for (size_t i = 1; i < warnings.count; i++)
             atl_request_warn(request, "%s", warnings.items[i].text);
-        config_refuse(request, ATL_E_INVALID, "content", "%s", warnings.items[0].text);
-        return;
+        return atl_fail(err, ATL_E_INVALID, "content", "%s", warnings.items[0].text);
     }
     atl_request_warn_all(request, &warnings);
     const char *suffix = strrchr(put->path, '.');
@@ -160,9 +156,9 @@ void config_handle_put(struct atl_request *request, const ProtobufCMessage *inpu
         content = (ProtobufCBinaryData){.data = (uint8_t *)text, .len = strlen(text)};
     if (!put->dry_run) {
         store_file(config, request, put, content);
-        return;
+        return ATL_OK;
     }
     Atoll__Store__V1__TxnReply reply = pb_store_txn_reply();
     reply.revision = atl_revision_new_message(arena, config_store_revision(config->store));
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }

@@ -5,9 +5,12 @@
 #include "atoll/store/v1/store.pb-c.h"
 #include "config.h"
 
-atl_handler_fn config_handle_show;
-atl_handler_fn config_handle_edit;
-atl_handler_fn config_handle_put;
+void config_handle_show(struct config_service *config, struct atl_request *request,
+                        const Atoll__Store__V1__ShowRequest *show);
+void config_handle_edit(struct config_service *config, struct atl_request *request,
+                        const Atoll__Store__V1__EditRequest *edit);
+enum atl_code config_handle_put(struct config_service *config, struct atl_request *request,
+                                const Atoll__Store__V1__PutRequest *put, struct atl_error *err);
 
 /* Adds the warnings about the files that a transaction writes to the answer. */
 void config_warn_about_txn(struct config_service *config, struct atl_request *request,

@@ -225,16 +225,13 @@ static bool check_names(struct atl_request *request, const char *name, const cha
     return false;
 }
 
-void config_handle_lock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_lock(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Store__V1__LockRequest *lock, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__LockRequest *lock = (const void *)input;
     if (!check_names(request, lock->name, lock->owner))
-        return;
-    if (config->locks->count == WAITERS_MAX) {
-        config_refuse(request, ATL_E_UNAVAILABLE, NULL, "too many requests are waiting for locks");
-        return;
-    }
+        return ATL_OK;
+    if (config->locks->count == WAITERS_MAX)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "too many requests are waiting for locks");
     struct waiter *waiter = atl_new0(struct waiter);
     *waiter = (struct waiter){.config = config, .request = request, .input = lock};
     waiter->deadline = atl_loop_now(config->loop) + (lock->has_wait_ms ? lock->wait_ms : 0) * ATL_MS;
@@ -244,6 +241,7 @@ void config_handle_lock(struct atl_request *request, const ProtobufCMessage *inp
     *last = waiter;
     config->locks->count++;
     try_lock(waiter);
+    return ATL_OK;
 }
 
 /* --- renewing and releasing --------------------------------------------------------------------------- */
@@ -320,22 +318,22 @@ static struct change *new_change(struct config_service *config, struct atl_reque
     return change;
 }
 
-void config_handle_renew_lock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_renew_lock(struct config_service *config, struct atl_request *request,
+                              const Atoll__Store__V1__LockRequest *lock)
 {
-    const Atoll__Store__V1__LockRequest *lock = (const void *)input;
     if (!check_names(request, lock->name, lock->owner))
         return;
-    struct change *change = new_change(user, request);
+    struct change *change = new_change(config, request);
     change->renew = lock;
     config_retry_run(&change->retry);
 }
 
-void config_handle_unlock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_unlock(struct config_service *config, struct atl_request *request,
+                          const Atoll__Store__V1__UnlockRequest *lock)
 {
-    const Atoll__Store__V1__UnlockRequest *lock = (const void *)input;
     if (!check_names(request, lock->name, lock->owner))
         return;
-    struct change *change = new_change(user, request);
+    struct change *change = new_change(config, request);
     change->unlock = lock;
     config_retry_run(&change->retry);
 }

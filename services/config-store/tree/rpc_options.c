@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.msg.h"
+#include "bus/handlers.h"
 #include "config.h"
 #include "core/tree/datacenter.h"
 #include "pure/digest.h"
@@ -79,14 +80,14 @@ static void warn_about_tag_access(struct atl_request *request, const char *value
                          errors->items[0].text);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get(struct config_service *config, struct atl_request *request,
+                       const Atoll__Cluster__V1__GetOptionsRequest *in)
 {
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     char digest[ATL_DIGEST_SIZE];
     size_t size = 0;
-    (void)input;
     if (!config_get_subject(config, request, &subject))
         return;
     const char *text = config_text_ahead(config, DATACENTER, &size);
@@ -109,11 +110,12 @@ static void handle_get(struct atl_request *request, const ProtobufCMessage *inpu
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_get_login(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_get_login(struct config_service *config, struct atl_request *request,
+                             const Atoll__Cluster__V1__GetOptionsRequest *in)
 {
-    (void)input;
+    (void)in;
     size_t size = 0;
-    const char *text = config_text_ahead(user, DATACENTER, &size);
+    const char *text = config_text_ahead(config, DATACENTER, &size);
     const Atoll__Cluster__V1__Datacenter *options =
         config_datacenter_read(text, size, atl_request_arena(request));
     Atoll__Cluster__V1__LoginOptions reply = pb_cluster_login_options();
@@ -148,14 +150,16 @@ static bool change_options(struct config_edit *edit, const void *params)
     return true;
 }
 
-static void handle_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_set(struct config_service *config, struct atl_request *request,
+                       const Atoll__Cluster__V1__SetOptionsRequest *in)
 {
-    config_edit_run(user, request, change_options, input);
+    config_edit_run(config, request, change_options, &in->base);
 }
+
+ATL_HANDLERS(cluster_v1_DatacenterOptions, struct config_service, .GetOptions = handle_get,
+             .GetLoginOptions = handle_get_login, .SetOptions = handle_set);
 
 void config_serve_options(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"GetOptions", handle_get}, {"GetLoginOptions", handle_get_login}, {"SetOptions", handle_set}};
-    atl_bus_serve(config->bus, &atl_svc_cluster_v1_DatacenterOptions, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, cluster_v1_DatacenterOptions, config);
 }

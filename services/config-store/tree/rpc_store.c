@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/store/v1/store.msg.h"
+#include "bus/handlers.h"
 #include "config.h"
 #include "core/tree/claims.h"
 #include "core/tree/ha_guard.h"
@@ -72,22 +73,20 @@ static void on_confirmed(enum atl_code code, const struct atl_error *error, void
     atl_request_fail(get_op->request, &refusal, NULL);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get(struct config_service *config, struct atl_request *request,
+                                const Atoll__Store__V1__GetRequest *get, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__GetRequest *get = (const void *)input;
-    if (!config_may_read(atl_request_principal(request)->service, get->path)) {
-        config_refuse(request, ATL_E_DENIED, "path", "%s may not read '%s'",
-                      atl_request_principal(request)->service, get->path);
-        return;
-    }
+    if (!config_may_read(atl_request_principal(request)->service, get->path))
+        return atl_fail(err, ATL_E_DENIED, "path", "%s may not read '%s'",
+                        atl_request_principal(request)->service, get->path);
     if (!get->has_linearizable || !get->linearizable) {
         config_answer_file(config, request, get->path);
-        return;
+        return ATL_OK;
     }
     struct get_op *get_op = atl_arena_new(atl_request_arena(request), struct get_op);
     *get_op = (struct get_op){.config = config, .request = request, .path = get->path};
     config_store_confirm(config->store, on_confirmed, get_op);
+    return ATL_OK;
 }
 
 static bool matches_prefixes(const char *path, char *const *prefixes, size_t count)
@@ -98,15 +97,12 @@ static bool matches_prefixes(const char *path, char *const *prefixes, size_t cou
     return count == 0;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_list(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Store__V1__ListRequest *list, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__ListRequest *list = (const void *)input;
     const char *service = atl_request_principal(request)->service;
-    if (list->n_prefix > PREFIXES_MAX) {
-        config_refuse(request, ATL_E_LIMIT, "prefix", "at most %d prefixes", PREFIXES_MAX);
-        return;
-    }
+    if (list->n_prefix > PREFIXES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, "prefix", "at most %d prefixes", PREFIXES_MAX);
     const struct config_tree *tree = config_store_tree(config->store);
     struct atl_arena *arena = atl_request_arena(request);
     struct config_store_health health;
@@ -130,7 +126,7 @@ static void handle_list(struct atl_request *request, const ProtobufCMessage *inp
         bytes += content ? file->size : 0;
     }
     pb_store_list_reply_set_more(&reply, at < tree->count);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 /* --- writing
@@ -541,40 +537,30 @@ void config_run_txn(struct config_service *config, struct atl_request *request,
     config_retry_run(&write_op->retry);
 }
 
-static void handle_txn(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_txn(struct config_service *config, struct atl_request *request,
+                       const Atoll__Store__V1__TxnRequest *in)
 {
     if (strcmp(atl_request_principal(request)->service, "cli") == 0)
-        config_warn_about_txn(user, request, (const void *)input);
-    config_run_txn(user, request, (const void *)input);
+        config_warn_about_txn(config, request, in);
+    config_run_txn(config, request, in);
 }
 
-static void handle_next_id(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_next_id(struct config_service *config, struct atl_request *request,
+                                    const Atoll__Store__V1__NextIdRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__NextIdRequest *params = (const void *)input;
-    struct atl_error error;
     Atoll__Store__V1__NextIdReply reply = pb_store_next_id_reply();
-    if (config_next_id(config_store_tree(config->store), params->has_vmid ? params->vmid : 0, &reply.vmid,
-                       &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        atl_request_reply(request, &reply.base);
+    ATL_TRY(config_next_id(config_store_tree(config->store), params->has_vmid ? params->vmid : 0, &reply.vmid,
+                           err));
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(store_v1_Store, struct config_service, .Get_try = handle_get, .List_try = handle_list,
+             .Txn = handle_txn, .Watch_try = config_handle_watch, .Lock_try = config_handle_lock,
+             .RenewLock = config_handle_renew_lock, .Unlock = config_handle_unlock,
+             .NextId_try = handle_next_id, .Show = config_handle_show, .Edit = config_handle_edit,
+             .Put_try = config_handle_put);
 
 void config_serve_store(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"Get", handle_get},
-        {"List", handle_list},
-        {"Txn", handle_txn},
-        {"Watch", config_handle_watch},
-        {"Lock", config_handle_lock},
-        {"RenewLock", config_handle_renew_lock},
-        {"Unlock", config_handle_unlock},
-        {"NextId", handle_next_id},
-        {"Show", config_handle_show},
-        {"Edit", config_handle_edit},
-        {"Put", config_handle_put},
-    };
-    atl_bus_serve(config->bus, &atl_svc_store_v1_Store, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, store_v1_Store, config);
 }

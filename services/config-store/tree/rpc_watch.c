@@ -213,25 +213,22 @@ static void on_commit(void *user)
         watchers->progress = atl_loop_timer(watchers->config->loop, PROGRESS_DELAY, 0, on_progress, watchers);
 }
 
-void config_handle_watch(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_watch(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Store__V1__WatchRequest *watch, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Store__V1__WatchRequest *watch = (const void *)input;
     const struct config_tree *tree = config_store_tree(config->store);
     const struct atl_revision from = atl_revision_from_message(watch->from);
-    if (watch->n_prefix > PREFIXES_MAX || config->watchers->count == WATCHERS_MAX) {
-        config_refuse(request, ATL_E_LIMIT, "prefix", "too many prefixes or too many watchers");
-        return;
-    }
+    if (watch->n_prefix > PREFIXES_MAX || config->watchers->count == WATCHERS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, "prefix", "too many prefixes or too many watchers");
     if (from.epoch != tree->epoch || from.number > tree->number ||
         !config_ring_reaches(config_store_ring(config->store), from.number)) {
         answer_watch(config, request, tree->number, NULL, 0, true);
-        return;
+        return ATL_OK;
     }
     struct watcher local = {.config = config, .request = request, .input = watch, .from = from.number};
     bool news = watch->has_frozen && watch->frozen != config->watchers->frozen;
     if (try_answer(&local, from.number < tree->number || news))
-        return;
+        return ATL_OK;
     struct watcher *watcher = atl_new0(struct watcher);
     *watcher = local;
     watcher->next = config->watchers->first;
@@ -241,6 +238,7 @@ void config_handle_watch(struct atl_request *request, const ProtobufCMessage *in
     if (wait_ms > WAIT_MAX_MS)
         wait_ms = WAIT_MAX_MS;
     atl_request_hold(request, wait_ms * ATL_MS, on_hold_end, watcher);
+    return ATL_OK;
 }
 
 struct config_watchers *config_watchers_new(struct config_service *config)

@@ -5,6 +5,7 @@
 #include "atoll/cluster/v1/warnings.atl.h"
 #include "atoll/storage/v1/remains.atl.h"
 #include "atoll/storage/v1/remains.msg.h"
+#include "bus/handlers.h"
 #include "cluster/address.h"
 #include "cluster/cluster.h"
 #include "config.h"
@@ -13,15 +14,15 @@
 #include "pure/upid.h"
 #include "view/view.h"
 
-static void handle_version(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_version(struct config_service *config, struct atl_request *request,
+                           const Atoll__Cluster__V1__GetVersionRequest *in)
 {
-    (void)input;
+    (void)in;
     Atoll__Cluster__V1__GetVersionReply reply = pb_cluster_get_version_reply();
     /* This is the version of the API: clients choose their parameters by it. */
     pb_cluster_get_version_reply_set_version(&reply, "9.0.0");
     pb_cluster_get_version_reply_set_release(&reply, "9.0");
     pb_cluster_get_version_reply_set_repoid(&reply, "a7011000");
-    const struct config_service *config = user;
     const char *options = config_view_options(config->view);
     char console[32];
     char keyboard[32];
@@ -157,13 +158,13 @@ static void add_networks(struct list_op *list_op)
     config_status_each_network(status, add_network, list_op);
 }
 
-static void handle_resources(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_resources(struct config_service *config, struct atl_request *request,
+                             const Atoll__Cluster__V1__ListResourcesRequest *params)
 {
-    const Atoll__Cluster__V1__ListResourcesRequest *params = (const void *)input;
-    struct list_op list_op = {.config = user, .arena = atl_request_arena(request)};
+    struct list_op list_op = {.config = config, .arena = atl_request_arena(request)};
     list_op.reply = pb_cluster_list_resources_reply();
     list_op.whole = atl_request_principal(request)->user == NULL;
-    if (!list_op.whole && !config_get_subject(user, request, &list_op.subject))
+    if (!list_op.whole && !config_get_subject(config, request, &list_op.subject))
         return;
     const char *type = params->type;
     list_op.as_sdn = type != NULL;
@@ -213,10 +214,10 @@ static Atoll__Cluster__V1__NodesRow *node_row(struct config_node_row *node, bool
     return row;
 }
 
-static void handle_nodes(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_nodes(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__ListNodesRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
         return;
@@ -282,10 +283,10 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
     }
 }
 
-static void handle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_status(struct config_service *config, struct atl_request *request,
+                          const Atoll__Cluster__V1__GetStatusRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     config_view_warn(config->view, request);
     struct atl_arena *arena = atl_request_arena(request);
     size_t count = 0;
@@ -320,20 +321,20 @@ static void handle_status(struct atl_request *request, const ProtobufCMessage *i
     atl_request_reply(request, &reply.base);
 }
 
-static void handle_warnings(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_warnings(struct config_service *config, struct atl_request *request,
+                            const Atoll__Cluster__V1__ListWarningsRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     atl_request_reply(request,
                       &config_warnings_collect(config_store_tree(config->store),
                                                config_view_status(config->view), atl_request_arena(request))
                            ->base);
 }
 
-static void handle_tasks(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_tasks(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__ListTasksRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
         return;
@@ -396,35 +397,32 @@ static void choose_id(struct next_id_op *op)
                        op);
 }
 
-static void handle_next_id(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_next_id(struct config_service *config, struct atl_request *request,
+                                    const Atoll__Cluster__V1__GetNextIdRequest *params, struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__GetNextIdRequest *params = (const void *)input;
     if (!params->has_vmid || params->vmid == 0) {
         const struct next_id_op op = {.config = config, .request = request};
         choose_id(atl_arena_copy(atl_request_arena(request), &op, sizeof op));
-        return;
+        return ATL_OK;
     }
     Atoll__Cluster__V1__GetNextIdReply reply = pb_cluster_get_next_id_reply();
-    struct atl_error error;
-    enum atl_code code = config_next_id(config_store_tree(config->store), params->vmid, &reply.vmid, &error);
+    enum atl_code code = config_next_id(config_store_tree(config->store), params->vmid, &reply.vmid, err);
     if (code == ATL_E_EXISTS) /* this endpoint reports it as a parameter error (400) */
-        code = atl_fail(&error, ATL_E_INVALID, "vmid", "VM %u already exists", params->vmid);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+        code = atl_fail(err, ATL_E_INVALID, "vmid", "VM %u already exists", params->vmid);
+    if (code != ATL_OK)
+        return code;
     reply.has_vmid = 1;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(cluster_v1_Cluster, struct config_service, .GetVersion = handle_version,
+             .ListNodes = handle_nodes, .ListResources = handle_resources, .GetNextId_try = handle_next_id,
+             .GetStatus = handle_status, .ListTasks = handle_tasks);
+
+ATL_HANDLERS(cluster_v1_Warnings, struct config_service, .ListWarnings = handle_warnings);
 
 void config_serve_cluster(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {
-        {"GetVersion", handle_version}, {"ListNodes", handle_nodes},  {"ListResources", handle_resources},
-        {"GetNextId", handle_next_id},  {"GetStatus", handle_status}, {"ListTasks", handle_tasks},
-    };
-    atl_bus_serve(config->bus, &atl_svc_cluster_v1_Cluster, handlers, ATL_COUNT(handlers), config);
-    static const struct atl_handler warnings[] = {{"ListWarnings", handle_warnings}};
-    atl_bus_serve(config->bus, &atl_svc_cluster_v1_Warnings, warnings, ATL_COUNT(warnings), config);
+    ATL_SERVE(config->bus, cluster_v1_Cluster, config);
+    ATL_SERVE(config->bus, cluster_v1_Warnings, config);
 }

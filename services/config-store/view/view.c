@@ -7,6 +7,7 @@
 
 #include "atoll/ha/v1/state.atl.h"
 #include "atoll/store/v1/status.msg.h"
+#include "bus/handlers.h"
 #include "core/tree/faults.h"
 #include "events/events.h"
 #include "ha/paths.h"
@@ -152,26 +153,25 @@ static const char *source_of(const struct config_service *config, const struct a
     return relayed ? push->source : principal->service;
 }
 
-static void handle_push(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_push(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Store__V1__PushRequest *push, struct atl_error *err)
 {
-    struct config_service *config = user;
     Atoll__Store__V1__PushReply reply = pb_store_push_reply();
-    const Atoll__Store__V1__PushRequest *push = (const void *)input;
     const struct atl_principal *principal = atl_request_principal(request);
     const char *source = source_of(config, principal, push);
-    if (source == NULL) {
-        config_refuse(request, ATL_E_DENIED, "node", "an agent may report only on its own node, '%s'",
-                      config->program->node);
-        return;
-    }
+    if (source == NULL)
+        return atl_fail(err, ATL_E_DENIED, "node", "an agent may report only on its own node, '%s'",
+                        config->program->node);
     bool fits = config_status_push(config->view->status, source, push, atl_loop_now(config->loop));
     if (push->n_storage > 0)
         config_status_storage_pools(config->view->status, atl_authorizer_acl(config->authorizer));
     config_events_push(config->events, push);
     bool missed = principal->node == NULL && config_status_relay_send(config->status_relay, source, push);
     pb_store_push_reply_set_want_full(&reply, !fits || missed);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(store_v1_Status, struct config_service, .Push_try = handle_push);
 
 struct config_view *config_view_new(struct config_service *config)
 {
@@ -186,8 +186,7 @@ struct config_view *config_view_new(struct config_service *config)
     on_commit(view);
     config_store_on_commit(config->store, on_change, on_commit, view);
     view->tick = atl_loop_timer(config->loop, TICK, TICK, on_tick, view);
-    static const struct atl_handler handlers[] = {{"Push", handle_push}};
-    atl_bus_serve(config->bus, &atl_svc_store_v1_Status, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, store_v1_Status, config);
     return view;
 }
 

@@ -4,6 +4,7 @@
 #include "addresses/state.h"
 #include "atoll/sdn/v1/address.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "core/addresses/edit.h"
 #include "core/addresses/users.h"
 #include "zones/state.h"
@@ -57,21 +58,17 @@ static void add_subnet(struct listing *listing, const struct sdn_subnet *subnet,
     }
 }
 
-void sdn_rpc_list_addresses(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_rpc_list_addresses(struct sdn_addresses *addresses, struct atl_request *request,
+                                     const Atoll__Sdn__V1__GetIpamRequest *in, struct atl_error *err)
 {
-    struct sdn_addresses *addresses = user;
-    const char *ipam = ((const Atoll__Sdn__V1__GetIpamRequest *)input)->ipam;
+    const char *ipam = in->ipam;
     const struct sdn_config *config = sdn_zones_running(addresses->sdn);
     struct listing listing = {.sdn = addresses->sdn,
                               .request = request,
                               .arena = atl_request_arena(request),
                               .reply = pb_sdn_address_list()};
-    struct atl_error err = {0};
-    if (sdn_servers_find(sdn_addresses_servers(addresses), SDN_IPAMS, ipam) == NULL) {
-        (void)atl_fail(&err, ATL_E_ABSENT, "ipam", "IPAM '%s' does not exist", ipam);
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    if (sdn_servers_find(sdn_addresses_servers(addresses), SDN_IPAMS, ipam) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "ipam", "IPAM '%s' does not exist", ipam);
     for (size_t i = 0; i < config->files[SDN_VNETS].count; i++) {
         const struct atl_section *vnet = config->files[SDN_VNETS].by_name[i];
         const char *path = sdn_section_acl_path(config, SDN_VNETS, vnet, listing.arena);
@@ -81,7 +78,7 @@ void sdn_rpc_list_addresses(struct atl_request *request, const ProtobufCMessage 
                 sdn_request_may(addresses->sdn, request, path, sdn_may_read))
                 add_subnet(&listing, &subnet, sdn_addresses_reservations(addresses));
     }
-    atl_request_reply(request, &listing.reply.base);
+    return atl_request_reply(request, &listing.reply.base);
 }
 
 /* --- changes --- */
@@ -204,9 +201,10 @@ static void rpc_change(struct atl_request *request, const ProtobufCMessage *inpu
     atl_edit_begin(op->addresses->sdn->edits, &edit);
 }
 
+ATL_HANDLERS(sdn_v1_Addresses, struct sdn_addresses, .Create_any = rpc_change, .Update_any = rpc_change,
+             .Delete_any = rpc_change);
+
 void sdn_serve_addresses(struct sdn_addresses *addresses)
 {
-    static const struct atl_handler handlers[] = {
-        {"Create", rpc_change}, {"Update", rpc_change}, {"Delete", rpc_change}};
-    atl_bus_serve(addresses->sdn->bus, &atl_svc_sdn_v1_Addresses, handlers, ATL_COUNT(handlers), addresses);
+    ATL_SERVE(addresses->sdn->bus, sdn_v1_Addresses, addresses);
 }

@@ -4,6 +4,7 @@
 #include "addresses/state.h"
 #include "atoll/sdn/v1/address.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "zones/state.h"
 
 static enum sdn_server_file file_of(const struct atl_request *request)
@@ -155,12 +156,15 @@ enum atl_code sdn_addresses_check_zone(struct sdn_addresses *addresses, struct a
     return ATL_OK;
 }
 
+ATL_HANDLERS(sdn_v1_Ipams, struct sdn_addresses, .List_any = rpc_list, .Get_any = rpc_get,
+             .Create_any = rpc_change, .Update_any = rpc_change, .Delete_any = rpc_change,
+             .Status_try = sdn_rpc_list_addresses);
+
+ATL_HANDLERS(sdn_v1_NameServers, struct sdn_addresses, .List_any = rpc_list, .Get_any = rpc_get,
+             .Create_any = rpc_change, .Update_any = rpc_change, .Delete_any = rpc_change);
+
 void sdn_serve_servers(struct sdn_addresses *addresses)
 {
-    static const struct atl_handler handlers[] = {{"List", rpc_list},     {"Get", rpc_get},
-                                                  {"Create", rpc_change}, {"Update", rpc_change},
-                                                  {"Delete", rpc_change}, {"Status", sdn_rpc_list_addresses}};
-    atl_bus_serve(addresses->sdn->bus, &atl_svc_sdn_v1_Ipams, handlers, ATL_COUNT(handlers), addresses);
-    atl_bus_serve(addresses->sdn->bus, &atl_svc_sdn_v1_NameServers, handlers, ATL_COUNT(handlers) - 1,
-                  addresses);
+    ATL_SERVE(addresses->sdn->bus, sdn_v1_Ipams, addresses);
+    ATL_SERVE(addresses->sdn->bus, sdn_v1_NameServers, addresses);
 }

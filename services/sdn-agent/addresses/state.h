@@ -2,6 +2,7 @@
 #ifndef SDN_ADDRESSES_STATE_H
 #define SDN_ADDRESSES_STATE_H
 
+#include "atoll/sdn/v1/address.atl.h"
 #include "core/addresses/plan.h"
 #include "io/pool.h"
 #include "sdn.h"
@@ -90,7 +91,8 @@ const struct atl_error *sdn_address_attempt_result(const struct sdn_address_atte
 
 /* --- the handlers --- */
 
-atl_handler_fn sdn_rpc_list_addresses;
+enum atl_code sdn_rpc_list_addresses(struct sdn_addresses *addresses, struct atl_request *request,
+                                     const Atoll__Sdn__V1__GetIpamRequest *in, struct atl_error *err);
 void sdn_serve_servers(struct sdn_addresses *addresses);
 void sdn_serve_addresses(struct sdn_addresses *addresses);
 

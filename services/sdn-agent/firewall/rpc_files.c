@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/firewall/v1/files.msg.h"
+#include "bus/handlers.h"
 #include "firewall/state.h"
 
 struct check_op {
@@ -40,10 +41,9 @@ static void use_context(const Atoll__Firewall__V1__CheckFilesRequest *in, struct
     }
 }
 
-static void rpc_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_check(struct sdn_firewall *firewall, struct atl_request *request,
+                      const Atoll__Firewall__V1__CheckFilesRequest *in)
 {
-    const Atoll__Firewall__V1__CheckFilesRequest *in = (const void *)input;
-    struct sdn_firewall *firewall = user;
     struct check_op op = {.reply = pb_firewall_check_files_reply(), .arena = atl_request_arena(request)};
     struct atl_warnings warnings = {.arena = op.arena, .sink = add_fault, .user = &op};
     struct sdn_fw_world *world = sdn_fw_world_new(firewall, firewall->sdn->node, op.arena);
@@ -59,9 +59,9 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
     atl_request_reply(request, &op.reply.base);
 }
 
+ATL_HANDLERS(firewall_v1_FirewallFiles, struct sdn_firewall, .Check = rpc_check);
+
 void sdn_fw_serve_files(struct sdn_firewall *firewall)
 {
-    static const struct atl_handler handlers[] = {{"Check", rpc_check}};
-    atl_bus_serve(firewall->sdn->bus, &atl_svc_firewall_v1_FirewallFiles, handlers, ATL_COUNT(handlers),
-                  firewall);
+    ATL_SERVE(firewall->sdn->bus, firewall_v1_FirewallFiles, firewall);
 }

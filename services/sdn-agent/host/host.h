@@ -10,9 +10,27 @@
 struct sdn;
 
 /* The handlers take the agent as their user. */
-atl_handler_fn sdn_host_rpc_add, sdn_host_rpc_set, sdn_host_rpc_remove, sdn_host_rpc_revert;
-atl_handler_fn sdn_host_rpc_apply, sdn_host_rpc_status, sdn_host_rpc_confirm, sdn_host_rpc_rollback;
-atl_handler_fn sdn_host_rpc_uplink, sdn_host_rpc_bridge_uplink, sdn_host_rpc_connected;
+void sdn_host_rpc_add(struct sdn *sdn, struct atl_request *request,
+                      const Atoll__Network__V1__AddRequest *params);
+void sdn_host_rpc_set(struct sdn *sdn, struct atl_request *request, const Atoll__Network__V1__SetRequest *in);
+void sdn_host_rpc_remove(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__GetRequest *params);
+void sdn_host_rpc_revert(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__NodeRequest *in);
+void sdn_host_rpc_apply(struct sdn *sdn, struct atl_request *request,
+                        const Atoll__Network__V1__ApplyRequest *params);
+void sdn_host_rpc_status(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__NodeRequest *in);
+void sdn_host_rpc_confirm(struct sdn *sdn, struct atl_request *request,
+                          const Atoll__Network__V1__NodeRequest *in);
+void sdn_host_rpc_rollback(struct sdn *sdn, struct atl_request *request,
+                           const Atoll__Network__V1__NodeRequest *in);
+void sdn_host_rpc_uplink(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__UplinkRequest *in);
+void sdn_host_rpc_bridge_uplink(struct sdn *sdn, struct atl_request *request,
+                                const Atoll__Network__V1__BridgeUplinkRequest *params);
+void sdn_host_rpc_connected(struct sdn *sdn, struct atl_request *request,
+                            const Atoll__Network__V1__Connection *in);
 
 /* Returns the staged changes as a unified diff, or NULL. */
 char *sdn_host_show_changes(const struct sdn *sdn, struct atl_arena *arena);

@@ -208,53 +208,56 @@ static void stage(struct sdn *sdn, struct atl_request *request, const char *acti
     relay_request(sdn, request, &root, NULL);
 }
 
-void sdn_host_rpc_add(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_add(struct sdn *sdn, struct atl_request *request,
+                      const Atoll__Network__V1__AddRequest *params)
 {
-    const Atoll__Network__V1__AddRequest *params = (const void *)input;
-    stage(user, request, "add",
+    stage(sdn, request, "add",
           &(Atoll__Network__V1__SetRequest){
               .node = params->node, .iface = params->iface, .settings = params->settings});
 }
 
-void sdn_host_rpc_set(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_set(struct sdn *sdn, struct atl_request *request, const Atoll__Network__V1__SetRequest *in)
 {
-    stage(user, request, "set", (const void *)input);
+    stage(sdn, request, "set", in);
 }
 
-void sdn_host_rpc_remove(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_remove(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__GetRequest *params)
 {
-    const Atoll__Network__V1__GetRequest *params = (const void *)input;
     struct atl_error err = {0};
-    if (!is_refused(request, require_unused(user, params->iface, atl_request_arena(request), &err), &err))
-        stage(user, request, "remove",
+    if (!is_refused(request, require_unused(sdn, params->iface, atl_request_arena(request), &err), &err))
+        stage(sdn, request, "remove",
               &(Atoll__Network__V1__SetRequest){.node = params->node, .iface = params->iface});
 }
 
-void sdn_host_rpc_revert(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_revert(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__NodeRequest *in)
 {
-    Atoll__Network__V1__NodeRequest params = *(const Atoll__Network__V1__NodeRequest *)input;
+    Atoll__Network__V1__NodeRequest params = *in;
     Atoll__Network__V1__RootRequest root = pb_network_root_request();
     root.revert_staged = &params;
-    if (!is_for_other_node(user, request, params.node))
-        relay_request(user, request, &root, NULL);
+    if (!is_for_other_node(sdn, request, params.node))
+        relay_request(sdn, request, &root, NULL);
 }
 
-void sdn_host_rpc_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_status(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__NodeRequest *in)
 {
-    Atoll__Network__V1__NodeRequest params = *(const Atoll__Network__V1__NodeRequest *)input;
+    Atoll__Network__V1__NodeRequest params = *in;
     Atoll__Network__V1__RootRequest root = pb_network_root_request();
     root.show_change = &params;
-    if (!is_for_other_node(user, request, params.node))
-        relay_request(user, request, &root, &atl_msg_network_v1_ChangeStatus);
+    if (!is_for_other_node(sdn, request, params.node))
+        relay_request(sdn, request, &root, &atl_msg_network_v1_ChangeStatus);
 }
 
-void sdn_host_rpc_uplink(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_uplink(struct sdn *sdn, struct atl_request *request,
+                         const Atoll__Network__V1__UplinkRequest *in)
 {
-    Atoll__Network__V1__UplinkRequest params = *(const Atoll__Network__V1__UplinkRequest *)input;
+    Atoll__Network__V1__UplinkRequest params = *in;
     Atoll__Network__V1__RootRequest root = pb_network_root_request();
     root.show_uplink = &params;
-    if (!is_for_other_node(user, request, params.node))
-        relay_request(user, request, &root, &atl_msg_network_v1_UplinkPlan);
+    if (!is_for_other_node(sdn, request, params.node))
+        relay_request(sdn, request, &root, &atl_msg_network_v1_UplinkPlan);
 }
 
 /* --- applying --- */
@@ -295,27 +298,27 @@ static void use_uplink_plan(const struct relay *relay, const ProtobufCMessage *r
     start_task(relay->sdn, relay->request, relay->change);
 }
 
-void sdn_host_rpc_apply(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_apply(struct sdn *sdn, struct atl_request *request,
+                        const Atoll__Network__V1__ApplyRequest *params)
 {
-    const Atoll__Network__V1__ApplyRequest *params = (const void *)input;
     Atoll__Network__V1__ApplyChange change = pb_network_apply_change();
     struct atl_error err = {0};
-    if (is_for_other_node(user, request, params->node) ||
-        is_refused(request, check_removed_bridges(user, atl_request_arena(request), &err), &err))
+    if (is_for_other_node(sdn, request, params->node) ||
+        is_refused(request, check_removed_bridges(sdn, atl_request_arena(request), &err), &err))
         return;
     change.has_confirm_timeout = params->has_confirm_timeout;
     change.confirm_timeout = params->confirm_timeout;
     change.connection = params->connection;
-    start_task(user, request, &change);
+    start_task(sdn, request, &change);
 }
 
-void sdn_host_rpc_bridge_uplink(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_bridge_uplink(struct sdn *sdn, struct atl_request *request,
+                                const Atoll__Network__V1__BridgeUplinkRequest *params)
 {
-    const Atoll__Network__V1__BridgeUplinkRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Network__V1__ApplyChange *change = pb_network_apply_change_new(arena);
     Atoll__Network__V1__RootRequest root = pb_network_root_request();
-    if (is_for_other_node(user, request, params->node))
+    if (is_for_other_node(sdn, request, params->node))
         return;
     change->uplink = root.show_uplink = pb_network_uplink_request_new(arena);
     change->uplink->node = params->node;
@@ -324,7 +327,7 @@ void sdn_host_rpc_bridge_uplink(struct atl_request *request, const ProtobufCMess
     change->has_confirm_timeout = params->has_confirm_timeout;
     change->confirm_timeout = params->confirm_timeout;
     change->connection = params->connection;
-    struct relay *relay = relay_request(user, request, &root, &atl_msg_network_v1_UplinkPlan);
+    struct relay *relay = relay_request(sdn, request, &root, &atl_msg_network_v1_UplinkPlan);
     if (relay != NULL)
         relay->change = change;
 }
@@ -339,22 +342,25 @@ static void decide(struct sdn *sdn, struct atl_request *request, const char *ord
     relay_request(sdn, request, &root, NULL);
 }
 
-void sdn_host_rpc_confirm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_confirm(struct sdn *sdn, struct atl_request *request,
+                          const Atoll__Network__V1__NodeRequest *in)
 {
-    if (!is_for_other_node(user, request, ((const Atoll__Network__V1__NodeRequest *)input)->node))
-        decide(user, request, "confirm", NULL);
+    if (!is_for_other_node(sdn, request, in->node))
+        decide(sdn, request, "confirm", NULL);
 }
 
-void sdn_host_rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_rollback(struct sdn *sdn, struct atl_request *request,
+                           const Atoll__Network__V1__NodeRequest *in)
 {
-    if (!is_for_other_node(user, request, ((const Atoll__Network__V1__NodeRequest *)input)->node))
-        decide(user, request, "rollback", NULL);
+    if (!is_for_other_node(sdn, request, in->node))
+        decide(sdn, request, "rollback", NULL);
 }
 
 /* A connection to another node says nothing about this one. */
-void sdn_host_rpc_connected(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_host_rpc_connected(struct sdn *sdn, struct atl_request *request,
+                            const Atoll__Network__V1__Connection *in)
 {
     const char *node = atl_request_principal(request)->node;
-    if (node == NULL || !is_for_other_node(user, request, node))
-        decide(user, request, "connected", ((const Atoll__Network__V1__Connection *)input)->client_address);
+    if (node == NULL || !is_for_other_node(sdn, request, node))
+        decide(sdn, request, "connected", in->client_address);
 }

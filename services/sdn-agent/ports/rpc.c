@@ -1,5 +1,6 @@
 /* The methods of the service Ports. */
 #include "atoll/network/v1/port.msg.h"
+#include "bus/handlers.h"
 #include "ports/keeper.h"
 
 static void begin_job(struct sdn_port_keeper *keeper, enum sdn_port_job job, struct atl_request *request,
@@ -27,24 +28,28 @@ static void begin_job(struct sdn_port_keeper *keeper, enum sdn_port_job job, str
     sdn_port_op_begin(keeper, job, &ports, request);
 }
 
-static void rpc_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_check(struct sdn_port_keeper *keeper, struct atl_request *request,
+                      const Atoll__Network__V1__PortsRequest *in)
 {
-    begin_job(user, SDN_JOB_CHECK, request, input);
+    begin_job(keeper, SDN_JOB_CHECK, request, &in->base);
 }
 
-static void rpc_plug(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_plug(struct sdn_port_keeper *keeper, struct atl_request *request,
+                     const Atoll__Network__V1__PortsRequest *in)
 {
-    begin_job(user, SDN_JOB_PLUG, request, input);
+    begin_job(keeper, SDN_JOB_PLUG, request, &in->base);
 }
 
-static void rpc_unplug(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_unplug(struct sdn_port_keeper *keeper, struct atl_request *request,
+                       const Atoll__Network__V1__PortsRequest *in)
 {
-    begin_job(user, SDN_JOB_UNPLUG, request, input);
+    begin_job(keeper, SDN_JOB_UNPLUG, request, &in->base);
 }
+
+ATL_HANDLERS(network_v1_Ports, struct sdn_port_keeper, .Check = rpc_check, .Plug = rpc_plug,
+             .Unplug = rpc_unplug);
 
 void sdn_ports_serve(struct sdn_port_keeper *keeper)
 {
-    static const struct atl_handler handlers[] = {
-        {"Check", rpc_check}, {"Plug", rpc_plug}, {"Unplug", rpc_unplug}};
-    atl_bus_serve(keeper->sdn->bus, &atl_svc_network_v1_Ports, handlers, ATL_COUNT(handlers), keeper);
+    ATL_SERVE(keeper->sdn->bus, network_v1_Ports, keeper);
 }

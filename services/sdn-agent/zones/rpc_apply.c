@@ -7,6 +7,7 @@
 #include "atoll/sdn/v1/status.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/directory.h"
+#include "bus/handlers.h"
 #include "core/zones/check.h"
 #include "core/zones/edit.h"
 #include "core/zones/private.h"
@@ -263,14 +264,16 @@ static void begin_edit(const struct atl_edit edit)
     atl_edit_begin(op->zones->sdn->edits, &edit);
 }
 
-static void rpc_apply(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_apply(struct sdn_zones *zones, struct atl_request *request,
+                      const Atoll__Sdn__V1__ApplyRequest *in)
 {
-    begin_edit(edit_of(request, input, user, make_apply));
+    begin_edit(edit_of(request, &in->base, zones, make_apply));
 }
 
-static void rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_rollback(struct sdn_zones *zones, struct atl_request *request,
+                         const Atoll__Sdn__V1__ApplyRequest *in)
 {
-    begin_edit(edit_of(request, input, user, make_rollback));
+    begin_edit(edit_of(request, &in->base, zones, make_rollback));
 }
 
 static void rpc_change_network(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -278,14 +281,16 @@ static void rpc_change_network(struct atl_request *request, const ProtobufCMessa
     begin_edit(edit_of(request, input, user, make_network));
 }
 
-static void rpc_unlock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_unlock(struct sdn_zones *zones, struct atl_request *request,
+                       const Atoll__Sdn__V1__UnlockRequest *in)
 {
-    begin_edit(edit_of(request, input, user, make_unlock));
+    begin_edit(edit_of(request, &in->base, zones, make_unlock));
 }
 
-static void rpc_lock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_lock(struct sdn_zones *zones, struct atl_request *request,
+                     const Atoll__Sdn__V1__LockRequest *in)
 {
-    struct atl_edit edit = edit_of(request, input, user, make_lock);
+    struct atl_edit edit = edit_of(request, &in->base, zones, make_lock);
     struct apply_op *op = edit.user;
     Atoll__Sdn__V1__LockReply *reply = pb_sdn_lock_reply_new(atl_request_arena(request));
     reply->token = atl_random_uuid(op->token);
@@ -293,12 +298,12 @@ static void rpc_lock(struct atl_request *request, const ProtobufCMessage *input,
     begin_edit(edit);
 }
 
-static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_index(struct sdn_zones *zones, struct atl_request *request,
+                      const Atoll__Sdn__V1__IndexRequest *in)
 {
+    (void)zones, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Sdn__V1__IndexReply reply = pb_sdn_index_reply();
-    (void)input;
-    (void)user;
     for (const char *const *name =
              sdn_list_split("vnets zones controllers ipams dns fabrics prefix-lists route-maps", arena);
          *name != NULL; name++) {
@@ -309,16 +314,12 @@ static void rpc_index(struct atl_request *request, const ProtobufCMessage *input
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(sdn_v1_Sdn, struct sdn_zones, .Index = rpc_index, .Apply = rpc_apply, .Rollback = rpc_rollback,
+             .DryRun_try = sdn_rpc_dry_run, .Check_try = sdn_rpc_check, .Lock = rpc_lock,
+             .Unlock = rpc_unlock, .CreateNetwork_any = rpc_change_network,
+             .DestroyNetwork_any = rpc_change_network);
+
 void sdn_serve_apply(struct sdn_zones *zones)
 {
-    static const struct atl_handler handlers[] = {{"Index", rpc_index},
-                                                  {"Apply", rpc_apply},
-                                                  {"Rollback", rpc_rollback},
-                                                  {"DryRun", sdn_rpc_dry_run},
-                                                  {"Check", sdn_rpc_check},
-                                                  {"Lock", rpc_lock},
-                                                  {"Unlock", rpc_unlock},
-                                                  {"CreateNetwork", rpc_change_network},
-                                                  {"DestroyNetwork", rpc_change_network}};
-    atl_bus_serve(zones->sdn->bus, &atl_svc_sdn_v1_Sdn, handlers, ATL_COUNT(handlers), zones);
+    ATL_SERVE(zones->sdn->bus, sdn_v1_Sdn, zones);
 }

@@ -96,9 +96,9 @@ static void on_findings(const struct atl_reply *reply, void *user)
         finish(op);
 }
 
-void sdn_rpc_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_rpc_check(struct sdn_zones *zones, struct atl_request *request,
+                            const Atoll__Sdn__V1__CheckRequest *in, struct atl_error *err)
 {
-    const struct sdn_zones *zones = user;
     struct atl_arena *arena = atl_request_arena(request);
     struct check_op *op = atl_arena_new(arena, struct check_op);
     *op = (struct check_op){.sdn = zones->sdn,
@@ -106,14 +106,10 @@ void sdn_rpc_check(struct atl_request *request, const ProtobufCMessage *input, v
                             .probe = pb_sdn_probe_request(),
                             .found = pb_sdn_check_reply(),
                             .silent = ""};
-    op->probe.vnet = ((const Atoll__Sdn__V1__CheckRequest *)input)->vnet;
-    if (op->probe.vnet != NULL && sdn_config_vnet(sdn_zones_running(zones->sdn), op->probe.vnet) == NULL) {
-        struct atl_error err = {0};
-        (void)atl_fail(&err, ATL_E_ABSENT, "vnet", "vnet '%s' does not exist, or is not applied yet",
-                       op->probe.vnet);
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    op->probe.vnet = in->vnet;
+    if (op->probe.vnet != NULL && sdn_config_vnet(sdn_zones_running(zones->sdn), op->probe.vnet) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "vnet", "vnet '%s' does not exist, or is not applied yet",
+                        op->probe.vnet);
     atl_random_bytes_or_abort(&op->probe.token, sizeof op->probe.token);
     for (const char *const *node = sdn_node_names(zones->sdn, arena); *node != NULL; node++)
         pb_sdn_probe_request_add_nodes(&op->probe, arena, NULL, *node);
@@ -125,4 +121,5 @@ void sdn_rpc_check(struct atl_request *request, const ProtobufCMessage *input, v
         (void)atl_bus_call(zones->sdn->bus, &atl_rpc_sdn_v1_Status_Probe, &op->probe.base, &options,
                            on_findings, call);
     }
+    return ATL_OK;
 }

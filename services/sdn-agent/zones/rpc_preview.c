@@ -64,18 +64,19 @@ static void on_forwarded(const struct atl_reply *reply, void *user)
         atl_request_fail(user, &reply->error, reply->errors);
 }
 
-void sdn_rpc_dry_run(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_rpc_dry_run(struct sdn_zones *zones, struct atl_request *request,
+                              const Atoll__Sdn__V1__DryRunRequest *in, struct atl_error *err)
 {
-    const struct sdn_zones *zones = user;
-    const char *node = ((const Atoll__Sdn__V1__DryRunRequest *)input)->node;
+    const char *node = in->node;
     Atoll__Sdn__V1__DryRunReply reply = pb_sdn_dry_run_reply();
-    struct atl_error err = {0};
     if (strcmp(node, zones->sdn->node) != 0) {
         const struct atl_call_options options = {.parent = request, .node = node};
-        (void)atl_bus_call(zones->sdn->bus, atl_request_rpc(request), input, &options, on_forwarded, request);
-    } else if (preview(zones->sdn, request, &reply, &err) == ATL_OK) {
+        (void)atl_bus_call(zones->sdn->bus, atl_request_rpc(request), &in->base, &options, on_forwarded,
+                           request);
+    } else if (preview(zones->sdn, request, &reply, err) == ATL_OK) {
         atl_request_reply(request, &reply.base);
     } else {
-        atl_request_fail(request, &err, NULL);
+        return err->code;
     }
+    return ATL_OK;
 }

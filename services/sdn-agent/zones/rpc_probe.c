@@ -136,28 +136,25 @@ static enum atl_code begin(struct sdn_probe_op *op, const Atoll__Sdn__V1__ProbeR
     return ATL_OK;
 }
 
-void sdn_rpc_probe(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_rpc_probe(struct sdn_zones *zones, struct atl_request *request,
+                            const Atoll__Sdn__V1__ProbeRequest *in, struct atl_error *err)
 {
-    struct sdn_zones *zones = user;
-    struct atl_error err = {0};
     size_t slot = 0;
     while (slot < SDN_PROBES_MAX && zones->probes[slot] != NULL)
         slot++;
-    if (slot == SDN_PROBES_MAX) {
-        (void)atl_fail(&err, ATL_E_LIMIT, NULL, "%d checks are already running", SDN_PROBES_MAX);
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    if (slot == SDN_PROBES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "%d checks are already running", SDN_PROBES_MAX);
     struct sdn_probe_op *op = zones->probes[slot] = atl_new0(struct sdn_probe_op);
     op->zones = zones;
     op->request = request;
     op->slot = slot;
     op->snapshot = sdn_files_running(zones);
     op->snapshot->references++;
-    if (begin(op, (const void *)input, &err) == ATL_OK)
-        return;
-    atl_request_fail(request, &err, NULL);
+    if (begin(op, in, err) == ATL_OK)
+        return ATL_OK;
+    atl_request_fail(request, err, NULL);
     free_op(op);
+    return ATL_OK;
 }
 
 void sdn_probes_stop(struct sdn_zones *zones)

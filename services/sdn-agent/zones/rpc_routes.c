@@ -28,19 +28,14 @@ static enum atl_code find_member(struct sdn *sdn, const char *fabric,
                                           "node '%s' is not in an applied fabric '%s'", sdn->node, fabric);
 }
 
-void sdn_rpc_list_fabric_links(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_rpc_list_fabric_links(struct sdn_zones *zones, struct atl_request *request,
+                                        const Atoll__Sdn__V1__FabricRequest *in, struct atl_error *err)
 {
-    const struct sdn_zones *zones = user;
     struct atl_arena *arena = atl_request_arena(request);
     const Atoll__Sdn__V1__Fabric *own = NULL;
     struct sdn_network kernel = {0};
-    struct atl_error err = {0};
-    if (find_member(zones->sdn, ((const Atoll__Sdn__V1__FabricRequest *)input)->fabric, &own, &err) !=
-            ATL_OK ||
-        sdn_read_kernel(arena, &kernel, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    ATL_TRY(find_member(zones->sdn, in->fabric, &own, err));
+    ATL_TRY(sdn_read_kernel(arena, &kernel, err));
     Atoll__Sdn__V1__FabricLinkList reply = pb_sdn_fabric_link_list();
     for (size_t i = 0; i < own->member->n_interfaces; i++) {
         const Atoll__Sdn__V1__FabricInterface *interface = own->member->interfaces[i];
@@ -54,7 +49,7 @@ void sdn_rpc_list_fabric_links(struct atl_request *request, const ProtobufCMessa
         pb_sdn_fabric_link_set_type(row, is_broadcast ? "Broadcast" : "Point-To-Point");
         pb_sdn_fabric_link_list_add_entry(&reply, arena, NULL, row);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 static void reply_with(const struct query_op *op, const Atoll__Sdn__V1__RoutingAnswer *answer,

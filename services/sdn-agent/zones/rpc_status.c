@@ -4,6 +4,7 @@
 
 #include "atoll/sdn/v1/status.msg.h"
 #include "atoll/store/v1/status.msg.h"
+#include "bus/handlers.h"
 #include "core/ports/port.h"
 #include "pure/fnv.h"
 #include "zones/state.h"
@@ -38,15 +39,15 @@ static const char *status_of(struct sdn_zones *zones, const char *error)
     return error != NULL ? "error" : "available";
 }
 
-static void rpc_list_zones(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
+                           const Atoll__Sdn__V1__NodeRequest *in)
 {
-    struct sdn_zones *zones = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct sdn_sections *sections = &sdn_zones_running(zones->sdn)->files[SDN_ZONES];
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
     Atoll__Sdn__V1__ZoneStatusList reply = pb_sdn_zone_status_list();
     size_t capacity = 0;
-    (void)input;
     for (size_t i = 0; i < sections->count; i++) {
         const Atoll__Sdn__V1__Zone *zone = (const void *)sections->by_name[i]->message;
         if (!sdn_zone_has_node(zone, zones->sdn->node) ||
@@ -140,21 +141,17 @@ static enum atl_code read_bridges(struct sdn *sdn, const char *zone, struct atl_
     return sdn_read_kernel(arena, ret_kernel, err);
 }
 
-static void rpc_list_content(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_list_content(struct sdn_zones *zones, struct atl_request *request,
+                                      const Atoll__Sdn__V1__ZoneRequest *in, struct atl_error *err)
 {
-    struct sdn_zones *zones = user;
-    const char *zone = ((const Atoll__Sdn__V1__ZoneRequest *)input)->zone;
+    const char *zone = in->zone;
     struct atl_arena *arena = atl_request_arena(request);
     const struct sdn_config *config = sdn_zones_running(zones->sdn);
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
     Atoll__Sdn__V1__VnetStatusList reply = pb_sdn_vnet_status_list();
     struct sdn_network kernel = {0};
-    struct atl_error err = {0};
     size_t capacity = 0;
-    if (read_bridges(zones->sdn, zone, arena, &kernel, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    ATL_TRY(read_bridges(zones->sdn, zone, arena, &kernel, err));
     for (size_t i = 0; i < kernel.device_count; i++) {
         if (kernel.by_name[i]->owner != SDN_FOREIGN || !is_bridge_of(config, kernel.by_name[i], zone))
             continue;
@@ -173,7 +170,7 @@ static void rpc_list_content(struct atl_request *request, const ProtobufCMessage
         pb_sdn_vnet_status_set_status(row, status_of(zones, row->statusmsg));
         pb_sdn_vnet_status_list_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 static Atoll__Sdn__V1__BridgePort *describe_port(const struct sdn_device *device, bool has_vlans,
@@ -202,19 +199,15 @@ static Atoll__Sdn__V1__BridgePort *describe_port(const struct sdn_device *device
     return port;
 }
 
-static void rpc_list_bridges(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_list_bridges(struct sdn_zones *zones, struct atl_request *request,
+                                      const Atoll__Sdn__V1__ZoneRequest *in, struct atl_error *err)
 {
-    const struct sdn_zones *zones = user;
-    const char *zone = ((const Atoll__Sdn__V1__ZoneRequest *)input)->zone;
+    const char *zone = in->zone;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Sdn__V1__BridgeList reply = pb_sdn_bridge_list();
     struct sdn_network kernel = {0};
-    struct atl_error err = {0};
     size_t capacity = 0;
-    if (read_bridges(zones->sdn, zone, arena, &kernel, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    ATL_TRY(read_bridges(zones->sdn, zone, arena, &kernel, err));
     Atoll__Sdn__V1__Bridge **rows = atl_arena_array(arena, Atoll__Sdn__V1__Bridge *, kernel.device_count + 1);
     size_t *capacities = atl_arena_array(arena, size_t, kernel.device_count + 1);
     for (size_t i = 0; i < kernel.device_count; i++) {
@@ -235,7 +228,7 @@ static void rpc_list_bridges(struct atl_request *request, const ProtobufCMessage
         if (!port->has_vmid || sdn_request_may_see_guest(zones->sdn, request, port->vmid))
             pb_sdn_bridge_add_ports(rows[at], arena, &capacities[at], port);
     }
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -256,21 +249,15 @@ static void rpc_index(struct atl_request *request, const ProtobufCMessage *input
         atl_request_fail(request, &err, NULL);
 }
 
+ATL_HANDLERS(sdn_v1_Status, struct sdn_zones, .Index_any = rpc_index, .ZoneIndex_any = rpc_index,
+             .VnetIndex_any = rpc_index, .FabricIndex_any = rpc_index, .ListZones = rpc_list_zones,
+             .ListContent_try = rpc_list_content, .ListBridges_try = rpc_list_bridges,
+             .ListZoneRoutes_any = sdn_rpc_ask_frr, .ListVnetHosts_any = sdn_rpc_ask_frr,
+             .ListFabricNeighbors_any = sdn_rpc_ask_frr, .ListFabricRoutes_any = sdn_rpc_ask_frr,
+             .ListFabricInterfaces_try = sdn_rpc_list_fabric_links, .Sync = sdn_rpc_sync,
+             .Probe_try = sdn_rpc_probe);
+
 void sdn_serve_status(struct sdn_zones *zones)
 {
-    static const struct atl_handler handlers[] = {{"Index", rpc_index},
-                                                  {"ZoneIndex", rpc_index},
-                                                  {"VnetIndex", rpc_index},
-                                                  {"FabricIndex", rpc_index},
-                                                  {"ListZones", rpc_list_zones},
-                                                  {"ListContent", rpc_list_content},
-                                                  {"ListBridges", rpc_list_bridges},
-                                                  {"ListZoneRoutes", sdn_rpc_ask_frr},
-                                                  {"ListVnetHosts", sdn_rpc_ask_frr},
-                                                  {"ListFabricNeighbors", sdn_rpc_ask_frr},
-                                                  {"ListFabricRoutes", sdn_rpc_ask_frr},
-                                                  {"ListFabricInterfaces", sdn_rpc_list_fabric_links},
-                                                  {"Sync", sdn_rpc_sync},
-                                                  {"Probe", sdn_rpc_probe}};
-    atl_bus_serve(zones->sdn->bus, &atl_svc_sdn_v1_Status, handlers, ATL_COUNT(handlers), zones);
+    ATL_SERVE(zones->sdn->bus, sdn_v1_Status, zones);
 }

@@ -2,6 +2,8 @@
 #ifndef SDN_ZONES_STATE_H
 #define SDN_ZONES_STATE_H
 
+#include "atoll/sdn/v1/sdn.atl.h"
+#include "atoll/sdn/v1/status.atl.h"
 #include "core/zones/compile.h"
 #include "io/pool.h"
 #include "sdn.h"
@@ -157,8 +159,17 @@ void sdn_waiters_refuse(struct sdn_zones *zones);
 
 /* --- the handlers --- */
 
-atl_handler_fn sdn_rpc_sync, sdn_rpc_probe, sdn_rpc_check, sdn_rpc_dry_run, sdn_rpc_ask_frr,
-    sdn_rpc_list_fabric_links;
+void sdn_rpc_sync(struct sdn_zones *zones, struct atl_request *request,
+                  const Atoll__Sdn__V1__SyncRequest *in);
+enum atl_code sdn_rpc_probe(struct sdn_zones *zones, struct atl_request *request,
+                            const Atoll__Sdn__V1__ProbeRequest *in, struct atl_error *err);
+enum atl_code sdn_rpc_check(struct sdn_zones *zones, struct atl_request *request,
+                            const Atoll__Sdn__V1__CheckRequest *in, struct atl_error *err);
+enum atl_code sdn_rpc_dry_run(struct sdn_zones *zones, struct atl_request *request,
+                              const Atoll__Sdn__V1__DryRunRequest *in, struct atl_error *err);
+enum atl_code sdn_rpc_list_fabric_links(struct sdn_zones *zones, struct atl_request *request,
+                                        const Atoll__Sdn__V1__FabricRequest *in, struct atl_error *err);
+atl_handler_fn sdn_rpc_ask_frr;
 void sdn_probes_stop(struct sdn_zones *zones);
 void sdn_serve_status(struct sdn_zones *zones);
 /* Errors: ATL_E_ABSENT. */

@@ -87,9 +87,8 @@ static void on_timeout(struct atl_request *request, bool cancelled, void *user)
     refuse(request, "the node is still applying them");
 }
 
-void sdn_rpc_sync(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void sdn_rpc_sync(struct sdn_zones *zones, struct atl_request *request, const Atoll__Sdn__V1__SyncRequest *in)
 {
-    struct sdn_zones *zones = user;
     size_t i = 0;
     while (i < SDN_WAITERS_MAX && zones->waiters[i].request != NULL)
         i++;
@@ -97,8 +96,7 @@ void sdn_rpc_sync(struct atl_request *request, const ProtobufCMessage *input, vo
         refuse(request, "too many tasks wait for this node");
         return;
     }
-    zones->waiters[i] = (struct sdn_waiter){.request = request,
-                                            .version = ((const Atoll__Sdn__V1__SyncRequest *)input)->version};
+    zones->waiters[i] = (struct sdn_waiter){.request = request, .version = in->version};
     atl_request_hold(request, atl_request_remaining(request), on_timeout, &zones->waiters[i]);
     sdn_waiters_answer(zones);
 }

@@ -2,6 +2,7 @@
 #ifndef STORAGE_BACKUP_LISTING_H
 #define STORAGE_BACKUP_LISTING_H
 
+#include "atoll/backup/v1/place.atl.h"
 #include "atoll/storage/v1/job.pb-c.h"
 #include "core/prune.h"
 #include "storage.h"
@@ -42,6 +43,7 @@ ATL_MUST_CHECK enum atl_code storage_check_protected_limit(struct storage_job *j
 
 void storage_serve_pruning(struct storage_agent *agent); /* rpc_prune.c */
 atl_task_fn storage_prune_task;
-atl_handler_fn storage_rpc_give_folder; /* store_folder.c */
+void storage_rpc_give_folder(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Backup__V1__GiveFolderRequest *in); /* store_folder.c */
 
 #endif

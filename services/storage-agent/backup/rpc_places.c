@@ -6,6 +6,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
 #include "backup/server.h"
+#include "bus/handlers.h"
 
 enum { LOG_MAX = 4 << 20 };
 
@@ -71,13 +72,14 @@ static void plan_backup(struct storage_job *job)
         describe_place(job, NULL, plan->time);
 }
 
-static void handle_plan(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_plan(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Backup__V1__PlanRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     job->finish = answer_place;
-    submit_on_storage(job, ((const Atoll__Backup__V1__PlanRequest *)input)->storage, plan_backup);
+    submit_on_storage(job, in->storage, plan_backup);
 }
 
 static void locate_backup(struct storage_job *job)
@@ -90,13 +92,14 @@ static void locate_backup(struct storage_job *job)
         describe_place(job, &info, info.ctime);
 }
 
-static void handle_locate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_locate(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Backup__V1__LocateRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     job->finish = answer_place;
-    submit_on_backup(job, ((const Atoll__Backup__V1__LocateRequest *)input)->volid, locate_backup);
+    submit_on_backup(job, in->volid, locate_backup);
 }
 
 /* --- ListBackups and PruneGuest --- */
@@ -144,11 +147,12 @@ static void list_backups(struct storage_job *job)
     answer_backups(job, &backups, false);
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Backup__V1__ListBackupsRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job != NULL)
-        submit_on_storage(job, ((const Atoll__Backup__V1__ListBackupsRequest *)input)->storage, list_backups);
+        submit_on_storage(job, in->storage, list_backups);
 }
 
 static void prune_guest(struct storage_job *job)
@@ -183,15 +187,16 @@ static void prune_guest(struct storage_job *job)
     reply->n_refusal = refusal_count;
 }
 
-static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_prune(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Backup__V1__PruneGuestRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     const struct storage_former_guests former = storage_find_former_guests(job);
     job->extra = atl_arena_copy(&job->arena, &former, sizeof former);
     job->is_slow = true;
-    submit_on_storage(job, ((const Atoll__Backup__V1__PruneGuestRequest *)input)->storage, prune_guest);
+    submit_on_storage(job, in->storage, prune_guest);
 }
 
 /* --- Annotate --- */
@@ -214,20 +219,21 @@ static void annotate(struct storage_job *job)
         job->code = job->driver->mark(job->storage, &job->volume, NULL, &protected, &job->err);
 }
 
-static void handle_annotate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_annotate(struct storage_agent *agent, struct atl_request *request,
+                            const Atoll__Backup__V1__AnnotateRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job != NULL)
-        submit_on_backup(job, ((const Atoll__Backup__V1__AnnotateRequest *)input)->volid, annotate);
+        submit_on_backup(job, in->volid, annotate);
 }
+
+ATL_HANDLERS(backup_v1_BackupPlaces, struct storage_agent, .Plan = handle_plan, .Locate = handle_locate,
+             .ListBackups = handle_list, .Annotate = handle_annotate, .PruneGuest = handle_prune,
+             .GiveFolder = storage_rpc_give_folder);
 
 void storage_serve_backups(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"Plan", handle_plan},         {"Locate", handle_locate},    {"ListBackups", handle_list},
-        {"Annotate", handle_annotate}, {"PruneGuest", handle_prune}, {"GiveFolder", storage_rpc_give_folder},
-    };
-    atl_bus_serve(agent->bus, &atl_svc_backup_v1_BackupPlaces, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, backup_v1_BackupPlaces, agent);
     storage_serve_pruning(agent);
     storage_serve_keys(agent);
 }

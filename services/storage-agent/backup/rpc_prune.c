@@ -2,6 +2,7 @@
 #include "atoll/storage/v1/job.msg.h"
 #include "atoll/storage/v1/prune.msg.h"
 #include "backup/listing.h"
+#include "bus/handlers.h"
 #include "pure/codec.h"
 
 static const char *retention_of(struct storage_job *job)
@@ -67,10 +68,10 @@ static void answer_preview(struct storage_job *job)
     storage_job_end(job);
 }
 
-static void handle_preview(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_preview(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Storage__V1__PruneRequest *prune)
 {
-    const Atoll__Storage__V1__PruneRequest *prune = (const void *)input;
-    struct storage_job *job = begin_job(user, request, input);
+    struct storage_job *job = begin_job(agent, request, &prune->base);
     if (job == NULL)
         return;
     struct storage_backups *backups = atl_arena_new(&job->arena, struct storage_backups);
@@ -85,10 +86,10 @@ static void handle_preview(struct atl_request *request, const ProtobufCMessage *
     storage_job_submit(job, list_marked);
 }
 
-static void handle_prune(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_prune(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__PruneRequest *prune)
 {
-    const Atoll__Storage__V1__PruneRequest *prune = (const void *)input;
-    struct storage_job *job = begin_job(user, request, input);
+    struct storage_job *job = begin_job(agent, request, &prune->base);
     if (job == NULL)
         return;
     job->code = check_guest(job, prune->vmid, &job->err);
@@ -114,10 +115,11 @@ static void handle_prune(struct atl_request *request, const ProtobufCMessage *in
     storage_job_free(job);
 }
 
+ATL_HANDLERS(storage_v1_Pruning, struct storage_agent, .PreviewPrune = handle_preview, .Prune = handle_prune);
+
 void storage_serve_pruning(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"PreviewPrune", handle_preview}, {"Prune", handle_prune}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Pruning, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Pruning, agent);
 }
 
 static enum atl_code remove_marked(struct atl_task *task, const struct storage_backups *backups,

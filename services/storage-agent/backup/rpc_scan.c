@@ -48,9 +48,10 @@ static void list_stores(struct storage_job *job)
     job->output = &reply->base;
 }
 
-void storage_rpc_scan_pbs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_scan_pbs(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__ScanPbsRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     job->pool = job->agent->fetch_pool;

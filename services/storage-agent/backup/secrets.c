@@ -5,6 +5,7 @@
 
 #include "atoll/storage/v1/key.msg.h"
 #include "backup/server.h"
+#include "bus/handlers.h"
 
 struct reading {
     struct storage_config *config;
@@ -60,9 +61,10 @@ static void add_key(Atoll__Storage__V1__ListKeysReply *reply, const char *key, b
     reply->entry[reply->n_entry++] = row;
 }
 
-static void handle_list_keys(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list_keys(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__ListKeysRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     storage_read_secrets(job->agent, &job->config, &job->arena);
@@ -70,9 +72,7 @@ static void handle_list_keys(struct atl_request *request, const ProtobufCMessage
     Atoll__Storage__V1__ListKeysReply *reply = pb_storage_list_keys_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__KeyRow *, keyring->count + 1);
     job->output = &reply->base;
-    job->code =
-        storage_config_require(&job->config, ((const Atoll__Storage__V1__ListKeysRequest *)input)->storage,
-                               &job->storage, &job->err);
+    job->code = storage_config_require(&job->config, in->storage, &job->storage, &job->err);
     if (job->code == ATL_OK)
         add_key(reply, job->storage->secrets.key, true, &job->arena);
     for (size_t i = 0; i < keyring->count; i++)
@@ -81,8 +81,9 @@ static void handle_list_keys(struct atl_request *request, const ProtobufCMessage
     storage_job_end(job);
 }
 
+ATL_HANDLERS(storage_v1_StorageKeys, struct storage_agent, .ListKeys = handle_list_keys);
+
 void storage_serve_keys(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"ListKeys", handle_list_keys}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_StorageKeys, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_StorageKeys, agent);
 }

@@ -2,6 +2,7 @@
 #ifndef STORAGE_BACKUP_SERVER_H
 #define STORAGE_BACKUP_SERVER_H
 
+#include "atoll/storage/v1/scan.atl.h"
 #include "storage.h"
 
 /* Lives in the job's arena. */
@@ -44,7 +45,8 @@ ATL_MUST_CHECK enum atl_code storage_fetch_password(struct atl_task *task, struc
                                                     const char *id, struct atl_arena *arena,
                                                     struct atl_error *err);
 
-atl_handler_fn storage_rpc_scan_pbs;
+void storage_rpc_scan_pbs(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__ScanPbsRequest *in);
 void storage_serve_keys(struct storage_agent *agent);
 
 #endif

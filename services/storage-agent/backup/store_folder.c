@@ -124,9 +124,10 @@ static void act_give(struct storage_job *job)
     job->output = &pb_task_nothing_new(&job->arena)->base;
 }
 
-void storage_rpc_give_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_give_folder(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Backup__V1__GiveFolderRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     job->is_slow = true;

@@ -2,6 +2,8 @@
 #ifndef STORAGE_CEPH_CEPH_H
 #define STORAGE_CEPH_CEPH_H
 
+#include "atoll/ceph/v1/cluster.atl.h"
+#include "atoll/task/v1/common.atl.h"
 #include "core/ceph/views.h"
 #include "storage.h"
 
@@ -51,8 +53,10 @@ void storage_ceph_publish(struct storage_agent *agent, const Atoll__Ceph__V1__Ho
 void storage_serve_ceph(struct storage_agent *agent);
 
 /* rpc_read.c, rpc_change.c, rpc_task.c and rpc_setup.c. Each finds its work by the method. */
-atl_handler_fn storage_ceph_rpc_index, storage_ceph_rpc_view, storage_ceph_rpc_local, storage_ceph_rpc_init,
-    storage_ceph_rpc_change, storage_ceph_rpc_task, storage_ceph_rpc_setup;
+void storage_ceph_rpc_init(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Ceph__V1__InitRequest *in);
+atl_handler_fn storage_ceph_rpc_index, storage_ceph_rpc_view, storage_ceph_rpc_local, storage_ceph_rpc_change,
+    storage_ceph_rpc_task, storage_ceph_rpc_setup;
 /* Starts the task for the job's request, and frees the job. */
 void storage_ceph_start_task(struct storage_job *job, const char *type, const char *id,
                              Atoll__Ceph__V1__Work *work);
@@ -73,7 +77,8 @@ ATL_MUST_CHECK enum atl_code storage_ceph_check_file_system_removal(struct stora
 #define STORAGE_CEPH_PREFIXES STORAGE_CEPH_CONF, STORAGE_CEPH_KEYRING, STORAGE_CEPH_HOSTS, ".state/ha/node/"
 struct storage_ceph_keeper *storage_ceph_keeper_new(struct storage_agent *agent);
 void storage_ceph_keeper_free(struct storage_ceph_keeper **keeper);
-atl_handler_fn storage_ceph_rpc_expect_restart;
+enum atl_code storage_ceph_rpc_expect_restart(struct storage_agent *agent, struct atl_request *request,
+                                              const Atoll__Task__V1__Nothing *in, struct atl_error *err);
 
 /* task.c */
 atl_task_fn storage_ceph_task;

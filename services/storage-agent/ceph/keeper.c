@@ -177,19 +177,18 @@ static void on_noout_due(struct atl_request *request, bool cancelled, void *user
         atl_request_fail(request, &error, NULL);
 }
 
-void storage_ceph_rpc_expect_restart(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code storage_ceph_rpc_expect_restart(struct storage_agent *agent, struct atl_request *request,
+                                              const Atoll__Task__V1__Nothing *in, struct atl_error *err)
 {
-    struct storage_ceph_keeper *keeper = ((struct storage_agent *)user)->ceph_keeper;
-    struct atl_error error = {0};
-    (void)input;
+    (void)in;
+    struct storage_ceph_keeper *keeper = agent->ceph_keeper;
     if (atl_tree_cache_get(keeper->agent->tree_cache, STORAGE_CEPH_CONF) != NULL &&
-        atl_fs_replace(keeper->drained_path, "", 0, NULL, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+        atl_fs_replace(keeper->drained_path, "", 0, NULL, err) != ATL_OK)
+        return err->code;
     keeper->failure[0] = '\0';
     on_timer(keeper);
     on_noout_due(request, false, keeper);
+    return ATL_OK;
 }
 
 struct storage_ceph_keeper *storage_ceph_keeper_new(struct storage_agent *agent)

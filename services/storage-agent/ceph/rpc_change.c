@@ -30,14 +30,15 @@ static enum atl_code make_conf(struct atl_request *request, const ProtobufCMessa
     return ATL_OK;
 }
 
-void storage_ceph_rpc_init(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_ceph_rpc_init(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Ceph__V1__InitRequest *in)
 {
-    atl_edit_begin(((struct storage_agent *)user)->edits,
+    atl_edit_begin(agent->edits,
                    &(const struct atl_edit){.request = request,
-                                            .input = input,
+                                            .input = &in->base,
                                             .output = &pb_task_nothing_new(atl_request_arena(request))->base,
                                             .make = make_conf,
-                                            .user = user});
+                                            .user = agent});
 }
 
 /* --- commands --- */

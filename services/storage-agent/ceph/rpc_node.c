@@ -6,6 +6,7 @@
 #include "atoll/ceph/v1/job.atl.h"
 #include "atoll/ceph/v1/osd.atl.h"
 #include "atoll/ceph/v1/pool.atl.h"
+#include "bus/handlers.h"
 #include "ceph/ceph.h"
 #include "core/disks.h"
 #include "io/log.h"
@@ -90,13 +91,15 @@ static void finish_act(struct storage_job *job)
     storage_job_end(job);
 }
 
-static void handle_act(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_act(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Ceph__V1__Job *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     struct storage_uses uses = {.arena = &job->arena, .config = &job->config, .with_devices = true};
-    Atoll__Ceph__V1__Job *order = job->extra = storage_ceph_convert(input, &atl_msg_ceph_v1_Job, &job->arena);
+    Atoll__Ceph__V1__Job *order = job->extra =
+        storage_ceph_convert(&in->base, &atl_msg_ceph_v1_Job, &job->arena);
     order->disks = pb_disk_job_new(&job->arena);
     storage_read_uses(job->agent, "/dev/", &uses);
     storage_disks_protect(&uses, job->agent->node, NULL, order->disks);
@@ -105,58 +108,51 @@ static void handle_act(struct atl_request *request, const ProtobufCMessage *inpu
     storage_job_submit(job, act);
 }
 
-static const struct atl_handler cluster[] = {
-    {"Index", storage_ceph_rpc_index},        {"NodeIndex", storage_ceph_rpc_index},
-    {"ConfigIndex", storage_ceph_rpc_index},  {"GetPlan", storage_ceph_rpc_setup},
-    {"Setup", storage_ceph_rpc_setup},        {"Purge", storage_ceph_rpc_task},
-    {"Install", storage_ceph_rpc_task},       {"SetFlags", storage_ceph_rpc_task},
-    {"ListReleases", storage_ceph_rpc_local}, {"GetLog", storage_ceph_rpc_local},
-    {"Initialize", storage_ceph_rpc_init},    {"GetOverview", storage_ceph_rpc_view},
-    {"GetHealth", storage_ceph_rpc_view},     {"GetStatus", storage_ceph_rpc_view},
-    {"GetNodeStatus", storage_ceph_rpc_view}, {"GetMetadata", storage_ceph_rpc_view},
-    {"ListFlags", storage_ceph_rpc_view},     {"GetFlag", storage_ceph_rpc_view},
-    {"GetFile", storage_ceph_rpc_view},       {"ListSettings", storage_ceph_rpc_view},
-    {"GetValues", storage_ceph_rpc_view},     {"SetFlag", storage_ceph_rpc_change},
-    {"SetNoout", storage_ceph_rpc_change},    {"SetSetting", storage_ceph_rpc_change}};
-static const struct atl_handler daemons[] = {
-    {"ListMonitors", storage_ceph_rpc_view},   {"ListManagers", storage_ceph_rpc_view},
-    {"ListServers", storage_ceph_rpc_view},    {"GetSafety", storage_ceph_rpc_change},
-    {"AddMonitor", storage_ceph_rpc_task},     {"CreateMonitor", storage_ceph_rpc_task},
-    {"DestroyMonitor", storage_ceph_rpc_task}, {"AddManager", storage_ceph_rpc_task},
-    {"CreateManager", storage_ceph_rpc_task},  {"DestroyManager", storage_ceph_rpc_task},
-    {"AddServer", storage_ceph_rpc_task},      {"CreateServer", storage_ceph_rpc_task},
-    {"DestroyServer", storage_ceph_rpc_task},  {"Start", storage_ceph_rpc_task},
-    {"Stop", storage_ceph_rpc_task},           {"Restart", storage_ceph_rpc_task},
-    {"RestartAll", storage_ceph_rpc_task},     {"RestartOsds", storage_ceph_rpc_task}};
-static const struct atl_handler osds[] = {
-    {"Index", storage_ceph_rpc_index},    {"GetTree", storage_ceph_rpc_view},
-    {"List", storage_ceph_rpc_view},      {"Create", storage_ceph_rpc_task},
-    {"Destroy", storage_ceph_rpc_task},   {"Replace", storage_ceph_rpc_task},
-    {"MarkIn", storage_ceph_rpc_change},  {"MarkOut", storage_ceph_rpc_change},
-    {"Scrub", storage_ceph_rpc_change},   {"GetDetails", storage_ceph_rpc_local},
-    {"GetVolume", storage_ceph_rpc_local}};
-static const struct atl_handler pools[] = {{"Index", storage_ceph_rpc_index},
-                                           {"List", storage_ceph_rpc_view},
-                                           {"Get", storage_ceph_rpc_view},
-                                           {"ListRules", storage_ceph_rpc_view},
-                                           {"ListFileSystems", storage_ceph_rpc_view},
-                                           {"GetCrush", storage_ceph_rpc_local},
-                                           {"CreateRule", storage_ceph_rpc_change},
-                                           {"DestroyRule", storage_ceph_rpc_change},
-                                           {"Create", storage_ceph_rpc_task},
-                                           {"Update", storage_ceph_rpc_task},
-                                           {"Destroy", storage_ceph_rpc_task},
-                                           {"AddFileSystem", storage_ceph_rpc_task},
-                                           {"CreateFileSystem", storage_ceph_rpc_task},
-                                           {"DestroyFileSystem", storage_ceph_rpc_task}};
-static const struct atl_handler node[] = {{"Act", handle_act},
-                                          {"ExpectRestart", storage_ceph_rpc_expect_restart}};
+ATL_HANDLERS(ceph_v1_Cluster, struct storage_agent, .Index_any = storage_ceph_rpc_index,
+             .NodeIndex_any = storage_ceph_rpc_index, .ConfigIndex_any = storage_ceph_rpc_index,
+             .GetPlan_any = storage_ceph_rpc_setup, .Setup_any = storage_ceph_rpc_setup,
+             .Purge_any = storage_ceph_rpc_task, .Install_any = storage_ceph_rpc_task,
+             .SetFlags_any = storage_ceph_rpc_task, .ListReleases_any = storage_ceph_rpc_local,
+             .GetLog_any = storage_ceph_rpc_local, .Initialize = storage_ceph_rpc_init,
+             .GetOverview_any = storage_ceph_rpc_view, .GetHealth_any = storage_ceph_rpc_view,
+             .GetStatus_any = storage_ceph_rpc_view, .GetNodeStatus_any = storage_ceph_rpc_view,
+             .GetMetadata_any = storage_ceph_rpc_view, .ListFlags_any = storage_ceph_rpc_view,
+             .GetFlag_any = storage_ceph_rpc_view, .GetFile_any = storage_ceph_rpc_view,
+             .ListSettings_any = storage_ceph_rpc_view, .GetValues_any = storage_ceph_rpc_view,
+             .SetFlag_any = storage_ceph_rpc_change, .SetNoout_any = storage_ceph_rpc_change,
+             .SetSetting_any = storage_ceph_rpc_change);
+ATL_HANDLERS(ceph_v1_Daemons, struct storage_agent, .ListMonitors_any = storage_ceph_rpc_view,
+             .ListManagers_any = storage_ceph_rpc_view, .ListServers_any = storage_ceph_rpc_view,
+             .GetSafety_any = storage_ceph_rpc_change, .AddMonitor_any = storage_ceph_rpc_task,
+             .CreateMonitor_any = storage_ceph_rpc_task, .DestroyMonitor_any = storage_ceph_rpc_task,
+             .AddManager_any = storage_ceph_rpc_task, .CreateManager_any = storage_ceph_rpc_task,
+             .DestroyManager_any = storage_ceph_rpc_task, .AddServer_any = storage_ceph_rpc_task,
+             .CreateServer_any = storage_ceph_rpc_task, .DestroyServer_any = storage_ceph_rpc_task,
+             .Start_any = storage_ceph_rpc_task, .Stop_any = storage_ceph_rpc_task,
+             .Restart_any = storage_ceph_rpc_task, .RestartAll_any = storage_ceph_rpc_task,
+             .RestartOsds_any = storage_ceph_rpc_task);
+ATL_HANDLERS(ceph_v1_Osds, struct storage_agent, .Index_any = storage_ceph_rpc_index,
+             .GetTree_any = storage_ceph_rpc_view, .List_any = storage_ceph_rpc_view,
+             .Create_any = storage_ceph_rpc_task, .Destroy_any = storage_ceph_rpc_task,
+             .Replace_any = storage_ceph_rpc_task, .MarkIn_any = storage_ceph_rpc_change,
+             .MarkOut_any = storage_ceph_rpc_change, .Scrub_any = storage_ceph_rpc_change,
+             .GetDetails_any = storage_ceph_rpc_local, .GetVolume_any = storage_ceph_rpc_local);
+ATL_HANDLERS(ceph_v1_Pools, struct storage_agent, .Index_any = storage_ceph_rpc_index,
+             .List_any = storage_ceph_rpc_view, .Get_any = storage_ceph_rpc_view,
+             .ListRules_any = storage_ceph_rpc_view, .ListFileSystems_any = storage_ceph_rpc_view,
+             .GetCrush_any = storage_ceph_rpc_local, .CreateRule_any = storage_ceph_rpc_change,
+             .DestroyRule_any = storage_ceph_rpc_change, .Create_any = storage_ceph_rpc_task,
+             .Update_any = storage_ceph_rpc_task, .Destroy_any = storage_ceph_rpc_task,
+             .AddFileSystem_any = storage_ceph_rpc_task, .CreateFileSystem_any = storage_ceph_rpc_task,
+             .DestroyFileSystem_any = storage_ceph_rpc_task);
+ATL_HANDLERS(ceph_v1_CephNode, struct storage_agent, .Act = handle_act,
+             .ExpectRestart_try = storage_ceph_rpc_expect_restart);
 
 void storage_serve_ceph(struct storage_agent *agent)
 {
-    atl_bus_serve(agent->bus, &atl_svc_ceph_v1_Cluster, cluster, ATL_COUNT(cluster), agent);
-    atl_bus_serve(agent->bus, &atl_svc_ceph_v1_Daemons, daemons, ATL_COUNT(daemons), agent);
-    atl_bus_serve(agent->bus, &atl_svc_ceph_v1_Osds, osds, ATL_COUNT(osds), agent);
-    atl_bus_serve(agent->bus, &atl_svc_ceph_v1_Pools, pools, ATL_COUNT(pools), agent);
-    atl_bus_serve(agent->bus, &atl_svc_ceph_v1_CephNode, node, ATL_COUNT(node), agent);
+    ATL_SERVE(agent->bus, ceph_v1_Cluster, agent);
+    ATL_SERVE(agent->bus, ceph_v1_Daemons, agent);
+    ATL_SERVE(agent->bus, ceph_v1_Osds, agent);
+    ATL_SERVE(agent->bus, ceph_v1_Pools, agent);
+    ATL_SERVE(agent->bus, ceph_v1_CephNode, agent);
 }

@@ -1,16 +1,17 @@
 /* The service About: the API paths and the identity of a storage. */
 #include "atoll/guest/v1/index.msg.h"
 #include "atoll/storage/v1/about.msg.h"
+#include "bus/handlers.h"
 #include "core/identity.h"
 #include "storage.h"
 
-static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_index(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__AboutRequest *in)
 {
     static const char *const names[] = {
         "content",      "download-url", "file-restore", "identity", "import-metadata", "oci-registry-pull",
         "prunebackups", "rrd",          "rrddata",      "status",   "upload"};
-    const Atoll__Storage__V1__AboutRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     Atoll__Guest__V1__SubdirReply *reply = pb_guest_subdir_reply_new(&job->arena);
@@ -25,10 +26,10 @@ static void rpc_index(struct atl_request *request, const ProtobufCMessage *input
     storage_job_end(job);
 }
 
-static void rpc_get_identity(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_get_identity(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__AboutRequest *in)
 {
-    const Atoll__Storage__V1__AboutRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     if (storage_job_storage(job, in->storage, STORAGE_CONTENTS) != ATL_OK) {
@@ -43,8 +44,9 @@ static void rpc_get_identity(struct atl_request *request, const ProtobufCMessage
     storage_job_end(job);
 }
 
+ATL_HANDLERS(storage_v1_About, struct storage_agent, .Index = rpc_index, .GetIdentity = rpc_get_identity);
+
 void storage_serve_about(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Index", rpc_index}, {"GetIdentity", rpc_get_identity}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_About, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_About, agent);
 }

@@ -84,11 +84,11 @@ static enum atl_code plan_copy(struct storage_job *job, Atoll__Storage__V1__Copy
     return check_target(job, storage, &target, spec->target_node != NULL);
 }
 
-void storage_rpc_copy_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_copy_volume(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__CopyContentRequest *in)
 {
-    const Atoll__Storage__V1__CopyContentRequest *in = (const void *)input;
     Atoll__Storage__V1__CopyVolumeJob spec = pb_storage_copy_volume_job();
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     if (storage_job_volume(job, in->storage, in->volume, "volume") == ATL_OK)

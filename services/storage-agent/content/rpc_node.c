@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "bus/handlers.h"
 #include "content/alias.h"
 #include "content/volume_tasks.h"
 #include "core/chain.h"
@@ -143,10 +144,10 @@ static void list_on_node(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_list_on_node(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_on_node(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__ListOnNodeRequest *list)
 {
-    const Atoll__Storage__V1__ListOnNodeRequest *list = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, list->node);
+    struct storage_job *job = storage_job_new(agent, request, &list->base, list->node);
     if (job == NULL)
         return;
     storage_job_warn(job);
@@ -183,10 +184,10 @@ static void get_status(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_get_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_get_status(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Storage__V1__GetStatusRequest *get)
 {
-    const Atoll__Storage__V1__GetStatusRequest *get = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, get->node);
+    struct storage_job *job = storage_job_new(agent, request, &get->base, get->node);
     if (job == NULL)
         return;
     storage_job_warn(job);
@@ -340,10 +341,10 @@ static void on_content_listed(struct storage_job *job)
     storage_job_end(job);
 }
 
-static void rpc_list_content(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_content(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__ListContentRequest *list)
 {
-    const Atoll__Storage__V1__ListContentRequest *list = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, list->node);
+    struct storage_job *job = storage_job_new(agent, request, &list->base, list->node);
     if (job == NULL)
         return;
     storage_job_warn(job);
@@ -397,10 +398,10 @@ static void submit_allocation(struct storage_job *job, const struct storage_volu
     storage_job_fail(job);
 }
 
-static void rpc_allocate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_allocate(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__AllocateRequest *allocation)
 {
-    const Atoll__Storage__V1__AllocateRequest *allocation = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, allocation->node);
+    struct storage_job *job = storage_job_new(agent, request, &allocation->base, allocation->node);
     if (job == NULL)
         return;
     bool subvol = allocation->format != NULL && strcmp(allocation->format, "subvol") == 0;
@@ -449,10 +450,10 @@ static void get_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_get_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_get_volume(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Storage__V1__GetVolumeRequest *get)
 {
-    const Atoll__Storage__V1__GetVolumeRequest *get = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, get->node);
+    struct storage_job *job = storage_job_new(agent, request, &get->base, get->node);
     if (job == NULL)
         return;
     if (storage_job_volume(job, get->storage, get->volume, "volume") == ATL_OK)
@@ -477,10 +478,10 @@ static void update_volume(struct storage_job *job)
     job->output = &nothing->base;
 }
 
-static void rpc_update_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_update_volume(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__UpdateVolumeRequest *update)
 {
-    const Atoll__Storage__V1__UpdateVolumeRequest *update = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, update->node);
+    struct storage_job *job = storage_job_new(agent, request, &update->base, update->node);
     if (job == NULL)
         return;
     bool *is_limited = atl_arena_new(&job->arena, bool);
@@ -593,10 +594,10 @@ static void start_removal(struct storage_job *job)
     storage_job_free(job);
 }
 
-static void rpc_delete_volume(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__DeleteVolumeRequest *remove)
 {
-    const Atoll__Storage__V1__DeleteVolumeRequest *remove = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, remove->node);
+    struct storage_job *job = storage_job_new(agent, request, &remove->base, remove->node);
     if (job == NULL)
         return;
     if (storage_job_volume(job, remove->storage, remove->volume, "volume") == ATL_OK)
@@ -623,26 +624,18 @@ static void rpc_delete_volume(struct atl_request *request, const ProtobufCMessag
         start_removal(job);
 }
 
+ATL_HANDLERS(storage_v1_Storage, struct storage_agent, .List = storage_rpc_list, .Create = storage_rpc_create,
+             .Get = storage_rpc_get, .Update = storage_rpc_update, .Delete = storage_rpc_delete,
+             .ListOnNode = rpc_list_on_node, .GetStatus = rpc_get_status, .ListContent = rpc_list_content,
+             .Allocate = rpc_allocate, .GetVolume = rpc_get_volume, .UpdateVolume = rpc_update_volume,
+             .DeleteVolume = rpc_delete_volume, .CopyContent = storage_rpc_copy_volume,
+             .Upload = storage_rpc_upload);
+
+ATL_HANDLERS(storage_v1_UploadStream, struct storage_agent, .Open = storage_rpc_upload_open,
+             .Cancel = storage_rpc_upload_cancel);
+
 void storage_serve_storage(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"List", storage_rpc_list},
-        {"Create", storage_rpc_create},
-        {"Get", storage_rpc_get},
-        {"Update", storage_rpc_update},
-        {"Delete", storage_rpc_delete},
-        {"ListOnNode", rpc_list_on_node},
-        {"GetStatus", rpc_get_status},
-        {"ListContent", rpc_list_content},
-        {"Allocate", rpc_allocate},
-        {"GetVolume", rpc_get_volume},
-        {"UpdateVolume", rpc_update_volume},
-        {"DeleteVolume", rpc_delete_volume},
-        {"CopyContent", storage_rpc_copy_volume},
-        {"Upload", storage_rpc_upload},
-    };
-    static const struct atl_handler streams[] = {{"Open", storage_rpc_upload_open},
-                                                 {"Cancel", storage_rpc_upload_cancel}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Storage, handlers, ATL_COUNT(handlers), agent);
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_UploadStream, streams, ATL_COUNT(streams), agent);
+    ATL_SERVE(agent->bus, storage_v1_Storage, agent);
+    ATL_SERVE(agent->bus, storage_v1_UploadStream, agent);
 }

@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/snippet.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "io/fs.h"
 #include "pure/digest.h"
 #include "storage.h"
@@ -85,21 +86,20 @@ static void submit(struct storage_job *job, const char *storage, const char *fil
         storage_job_fail(job);
 }
 
-static void handle_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_read(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__ReadSnippetRequest *in)
 {
-    const Atoll__Storage__V1__ReadSnippetRequest *in = (const Atoll__Storage__V1__ReadSnippetRequest *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job != NULL)
         submit(job, in->storage, in->filename, act_read);
 }
 
 /* `code: true`: executable=1 needs Sys.Modify on /. */
-static void handle_write(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_write(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__WriteSnippetRequest *in)
 {
     static const char *const modify[] = {"Sys.Modify", NULL};
-    const Atoll__Storage__V1__WriteSnippetRequest *in =
-        (const Atoll__Storage__V1__WriteSnippetRequest *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     if (in->executable)
@@ -108,9 +108,10 @@ static void handle_write(struct atl_request *request, const ProtobufCMessage *in
     submit(job, in->storage, in->filename, act_write);
 }
 
+ATL_HANDLERS(storage_v1_Snippets, struct storage_agent, .ReadSnippet = handle_read,
+             .WriteSnippet = handle_write);
+
 void storage_serve_snippets(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"ReadSnippet", handle_read},
-                                                  {"WriteSnippet", handle_write}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Snippets, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Snippets, agent);
 }

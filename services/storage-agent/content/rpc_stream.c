@@ -44,10 +44,10 @@ static void start_task(struct storage_job *job, const char *type, Atoll__Storage
     storage_job_free(job);
 }
 
-void storage_rpc_export(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_export(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Local__V1__ExportRequest *in)
 {
-    const Atoll__Local__V1__ExportRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, in->volume);
+    struct storage_job *job = storage_job_of_disk(agent, request, &in->base, in->volume);
     if (job == NULL)
         return;
     Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
@@ -68,10 +68,10 @@ void storage_rpc_export(struct atl_request *request, const ProtobufCMessage *inp
     start_task(job, "volexport", &spec);
 }
 
-void storage_rpc_import_stream(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_import_stream(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Local__V1__ImportRequest *in)
 {
-    const Atoll__Local__V1__ImportRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, in->volume);
+    struct storage_job *job = storage_job_of_disk(agent, request, &in->base, in->volume);
     if (job == NULL)
         return;
     Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();

@@ -461,11 +461,10 @@ static const char *request_user(const struct atl_request *request)
     return principal->user != NULL ? principal->user : "";
 }
 
-void storage_rpc_upload_open(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_upload_open(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__UploadOpenRequest *params)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__UploadOpenRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(agent, request, input, params->node);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, params->node);
     if (job == NULL)
         return;
     if (storage_job_storage(job, params->storage, STORAGE_CONTENTS) == ATL_OK &&
@@ -505,10 +504,9 @@ static struct stream *find_handle(const struct storage_uploads *uploads, const c
     return NULL;
 }
 
-void storage_rpc_upload_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_upload_cancel(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__UploadCancelRequest *params)
 {
-    const struct storage_agent *agent = user;
-    const Atoll__Storage__V1__UploadCancelRequest *params = (const void *)input;
     Atoll__Storage__V1__UploadCancelReply reply = pb_storage_upload_cancel_reply();
     struct stream *stream = find_handle(agent->uploads, params->handle);
     if (stream != NULL && stream->state != STREAM_CLAIMED)
@@ -536,11 +534,10 @@ static enum atl_code check_upload(struct storage_job *job, const Atoll__Storage_
     return storage_upload_name(content, upload->filename, &stream->slot.volume, &job->err);
 }
 
-void storage_rpc_upload(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_upload(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__UploadRequest *upload)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__UploadRequest *upload = (const void *)input;
-    struct storage_job *job = storage_job_new(agent, request, input, upload->node);
+    struct storage_job *job = storage_job_new(agent, request, &upload->base, upload->node);
     if (job == NULL)
         return;
     struct stream *stream = NULL;

@@ -2,11 +2,18 @@
 #ifndef STORAGE_CONTENT_VOLUME_TASKS_H
 #define STORAGE_CONTENT_VOLUME_TASKS_H
 
+#include "atoll/local/v1/local.atl.h"
 #include "atoll/storage/v1/job.pb-c.h"
+#include "atoll/storage/v1/storage.atl.h"
 #include "storage.h"
 
 /* rpc_copy.c, rpc_stream.c */
-atl_handler_fn storage_rpc_copy_volume, storage_rpc_export, storage_rpc_import_stream;
+void storage_rpc_copy_volume(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__CopyContentRequest *in);
+void storage_rpc_export(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Local__V1__ExportRequest *in);
+void storage_rpc_import_stream(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Local__V1__ImportRequest *in);
 /* Errors: ATL_E_INVALID the storage takes no such volume, or its name has no owner or has a base. */
 ATL_MUST_CHECK enum atl_code storage_check_new_disk(const struct storage_definition *storage,
                                                     const struct storage_volume *volume, const char *field,

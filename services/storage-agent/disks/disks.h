@@ -3,16 +3,40 @@
 #ifndef STORAGE_DISKS_DISKS_H
 #define STORAGE_DISKS_DISKS_H
 
+#include "atoll/disk/v1/disk.atl.h"
 #include "core/disks.h"
 #include "storage.h"
 
 /* rpc_read.c, rpc_change.c */
 void storage_serve_disks(struct storage_agent *agent);
-atl_handler_fn storage_rpc_initialize_disk, storage_rpc_wipe_disk, storage_rpc_create_folder,
-    storage_rpc_remove_folder, storage_rpc_create_group, storage_rpc_remove_group,
-    storage_rpc_create_thin_pool, storage_rpc_remove_thin_pool, storage_rpc_create_pool,
-    storage_rpc_remove_pool, storage_rpc_scrub, storage_rpc_replace_member, storage_rpc_attach_member,
-    storage_rpc_extend_pool;
+void storage_rpc_initialize_disk(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Disk__V1__InitializeRequest *in);
+void storage_rpc_wipe_disk(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Disk__V1__WipeRequest *in);
+void storage_rpc_create_folder(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__CreateFolderRequest *in);
+void storage_rpc_remove_folder(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__RemoveRequest *in);
+void storage_rpc_create_group(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Disk__V1__CreateGroupRequest *in);
+void storage_rpc_remove_group(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Disk__V1__RemoveRequest *in);
+void storage_rpc_create_thin_pool(struct storage_agent *agent, struct atl_request *request,
+                                  const Atoll__Disk__V1__CreateGroupRequest *in);
+void storage_rpc_remove_thin_pool(struct storage_agent *agent, struct atl_request *request,
+                                  const Atoll__Disk__V1__RemoveThinPoolRequest *in);
+void storage_rpc_create_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__CreatePoolRequest *in);
+void storage_rpc_remove_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__RemoveRequest *in);
+void storage_rpc_scrub(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Disk__V1__PoolRequest *in);
+void storage_rpc_replace_member(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Disk__V1__MemberRequest *in);
+void storage_rpc_attach_member(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__MemberRequest *in);
+void storage_rpc_extend_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__ExtendRequest *in);
 
 /* Creates a job whose `extra` is a Work with this action. Returns NULL if the request has failed. */
 struct storage_job *storage_disks_job(struct storage_agent *agent, struct atl_request *request,

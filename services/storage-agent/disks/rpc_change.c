@@ -102,61 +102,61 @@ static void start_change(void *agent, struct atl_request *request, const Protobu
         storage_job_submit(job, check_in_worker);
 }
 
-void storage_rpc_initialize_disk(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_initialize_disk(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Disk__V1__InitializeRequest *in)
 {
-    const Atoll__Disk__V1__InitializeRequest *in = (const void *)input;
-    start_change(user, request, input,
+    start_change(agent, request, &in->base,
                  &(const struct change){"diskinit", {.uuid = in->uuid}, .devices = in->disk});
 }
 
-void storage_rpc_wipe_disk(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_wipe_disk(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Disk__V1__WipeRequest *in)
 {
-    const Atoll__Disk__V1__WipeRequest *in = (const void *)input;
-    start_change(user, request, input, &(const struct change){"wipedisk", .devices = in->disk});
+    start_change(agent, request, &in->base, &(const struct change){"wipedisk", .devices = in->disk});
 }
 
 /* --- new folders, groups and pools --- */
 
-void storage_rpc_create_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_create_folder(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__CreateFolderRequest *in)
 {
-    const Atoll__Disk__V1__CreateFolderRequest *in = (const void *)input;
     const struct change change = {"dircreate",
                                   {.name = in->name, .filesystem = in->filesystem},
                                   in->device,
                                   "dir",
                                   .edits_storage = in->add_storage};
-    start_change(user, request, input, &change);
+    start_change(agent, request, &in->base, &change);
 }
 
-void storage_rpc_create_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_create_group(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Disk__V1__CreateGroupRequest *in)
 {
-    const Atoll__Disk__V1__CreateGroupRequest *in = (const void *)input;
     const struct change change = {
         "lvmcreate", {.name = in->name}, in->device, "lvm", .edits_storage = in->add_storage};
-    start_change(user, request, input, &change);
+    start_change(agent, request, &in->base, &change);
 }
 
-void storage_rpc_create_thin_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_create_thin_pool(struct storage_agent *agent, struct atl_request *request,
+                                  const Atoll__Disk__V1__CreateGroupRequest *in)
 {
-    const Atoll__Disk__V1__CreateGroupRequest *in = (const void *)input;
     const struct change change = {"lvmthincreate",
                                   {.name = in->name, .volume_group = in->name},
                                   in->device,
                                   "lvmthin",
                                   .edits_storage = in->add_storage};
-    start_change(user, request, input, &change);
+    start_change(agent, request, &in->base, &change);
 }
 
-void storage_rpc_create_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_create_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__CreatePoolRequest *in)
 {
-    const Atoll__Disk__V1__CreatePoolRequest *in = (const void *)input;
     const Atoll__Disk__V1__Job fields = {.name = in->name,
                                          .raidlevel = in->raidlevel,
                                          .has_ashift = in->has_ashift,
                                          .ashift = in->ashift,
                                          .compression = in->compression,
                                          .draid = in->draid_config};
-    start_change(user, request, input,
+    start_change(agent, request, &in->base,
                  &(const struct change){"zfscreate", fields, in->devices, "zfspool",
                                         .edits_storage = in->add_storage});
 }
@@ -172,57 +172,61 @@ static void start_removal(void *agent, struct atl_request *request, const Protob
     start_change(agent, request, input, &change);
 }
 
-void storage_rpc_remove_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_remove_folder(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__RemoveRequest *in)
 {
-    start_removal(user, request, input, "dirremove", "dir");
+    start_removal(agent, request, &in->base, "dirremove", "dir");
 }
 
-void storage_rpc_remove_group(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_remove_group(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Disk__V1__RemoveRequest *in)
 {
-    start_removal(user, request, input, "lvmremove", "lvm");
+    start_removal(agent, request, &in->base, "lvmremove", "lvm");
 }
 
-void storage_rpc_remove_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_remove_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__RemoveRequest *in)
 {
-    start_removal(user, request, input, "zfsremove", "zfspool");
+    start_removal(agent, request, &in->base, "zfsremove", "zfspool");
 }
 
-void storage_rpc_remove_thin_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_remove_thin_pool(struct storage_agent *agent, struct atl_request *request,
+                                  const Atoll__Disk__V1__RemoveThinPoolRequest *in)
 {
-    const Atoll__Disk__V1__RemoveThinPoolRequest *in = (const void *)input;
     const Atoll__Disk__V1__Job fields = {
         .name = in->name, .volume_group = in->volume_group, .wipes = in->cleanup_disks};
-    start_change(user, request, input,
+    start_change(agent, request, &in->base,
                  &(const struct change){"lvmthinremove", fields, NULL, "lvmthin", true, in->cleanup_config});
 }
 
 /* --- the devices of a pool --- */
 
-void storage_rpc_scrub(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_scrub(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Disk__V1__PoolRequest *in)
 {
-    const Atoll__Disk__V1__PoolRequest *in = (const void *)input;
-    start_change(user, request, input, &(const struct change){"zfsscrub", .fields.name = in->name});
+    start_change(agent, request, &in->base, &(const struct change){"zfsscrub", .fields.name = in->name});
 }
 
-void storage_rpc_replace_member(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_replace_member(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Disk__V1__MemberRequest *in)
 {
-    const Atoll__Disk__V1__MemberRequest *in = (const void *)input;
-    start_change(user, request, input,
+    start_change(agent, request, &in->base,
                  &(const struct change){
                      "zfsreplace", {.name = in->name, .member = in->member}, .devices = in->device});
 }
 
-void storage_rpc_attach_member(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_attach_member(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Disk__V1__MemberRequest *in)
 {
-    const Atoll__Disk__V1__MemberRequest *in = (const void *)input;
     start_change(
-        user, request, input,
+        agent, request, &in->base,
         &(const struct change){"zfsattach", {.name = in->name, .member = in->member}, .devices = in->device});
 }
 
-void storage_rpc_extend_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_extend_pool(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Disk__V1__ExtendRequest *in)
 {
-    const Atoll__Disk__V1__ExtendRequest *in = (const void *)input;
     const Atoll__Disk__V1__Job fields = {.name = in->name, .raidlevel = in->raidlevel, .role = in->role};
-    start_change(user, request, input, &(const struct change){"zfsextend", fields, .devices = in->devices});
+    start_change(agent, request, &in->base,
+                 &(const struct change){"zfsextend", fields, .devices = in->devices});
 }

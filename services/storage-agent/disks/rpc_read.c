@@ -4,6 +4,7 @@
 #include "atoll/disk/v1/disk.atl.h"
 #include "atoll/guest/v1/index.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "disks/disks.h"
 #include "pure/calendar.h"
 
@@ -108,7 +109,8 @@ static void submit(struct storage_job *job)
         storage_job_submit(job, ask_worker);
 }
 
-static void handle_report(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_report(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Disk__V1__NodeRequest *in)
 {
     const struct {
         const struct atl_rpc *rpc;
@@ -122,49 +124,52 @@ static void handle_report(struct atl_request *request, const ProtobufCMessage *i
     size_t at = 0;
     while (at + 1 < ATL_COUNT(reports) && reports[at].rpc != atl_request_rpc(request))
         at++;
-    struct storage_job *job = storage_disks_job(user, request, input, reports[at].action, &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, reports[at].action, &ask);
     if (job != NULL)
         submit(job);
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Disk__V1__ListRequest *in)
 {
     Atoll__Disk__V1__Job *ask = NULL;
-    struct storage_job *job = storage_disks_job(user, request, input, "list", &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, "list", &ask);
     if (job == NULL)
         return;
-    pb_disk_job_set_reads_health(ask, !((const Atoll__Disk__V1__ListRequest *)input)->skipsmart);
+    pb_disk_job_set_reads_health(ask, !in->skipsmart);
     job->code = storage_disks_add_users(job, NULL);
     submit(job);
 }
 
-static void handle_smart(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_smart(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Disk__V1__SmartRequest *in)
 {
     Atoll__Disk__V1__Job *ask = NULL;
-    struct storage_job *job = storage_disks_job(user, request, input, "smart", &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, "smart", &ask);
     if (job == NULL)
         return;
-    pb_disk_job_add_devices(ask, &job->arena, NULL, ((const Atoll__Disk__V1__SmartRequest *)input)->disk);
+    pb_disk_job_add_devices(ask, &job->arena, NULL, in->disk);
     submit(job);
 }
 
-static void handle_pool(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_pool(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Disk__V1__PoolRequest *in)
 {
     Atoll__Disk__V1__Job *ask = NULL;
-    struct storage_job *job = storage_disks_job(user, request, input, "pool", &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, "pool", &ask);
     if (job == NULL)
         return;
-    ask->name = ((const Atoll__Disk__V1__PoolRequest *)input)->name;
+    ask->name = in->name;
     submit(job);
 }
 
-static void handle_schedule(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_schedule(struct storage_agent *agent, struct atl_request *request,
+                            const Atoll__Disk__V1__UpdatePoolRequest *in)
 {
-    const Atoll__Disk__V1__UpdatePoolRequest *in = (const void *)input;
     Atoll__Disk__V1__Job *ask = NULL;
     struct atl_calendar calendar;
     struct atl_error cause = {0};
-    struct storage_job *job = storage_disks_job(user, request, input, "schedule", &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, "schedule", &ask);
     if (job == NULL)
         return;
     ask->name = in->name;
@@ -174,11 +179,12 @@ static void handle_schedule(struct atl_request *request, const ProtobufCMessage 
     submit(job);
 }
 
-static void handle_set_arc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_set_arc(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Disk__V1__SetArcRequest *in)
 {
-    const uint64_t mib = ((const Atoll__Disk__V1__SetArcRequest *)input)->max;
+    const uint64_t mib = in->max;
     Atoll__Disk__V1__Job *ask = NULL;
-    struct storage_job *job = storage_disks_job(user, request, input, "set-arc", &ask);
+    struct storage_job *job = storage_disks_job(agent, request, &in->base, "set-arc", &ask);
     if (job == NULL)
         return;
     pb_disk_job_set_arc_bytes(ask, mib << 20);
@@ -187,14 +193,14 @@ static void handle_set_arc(struct atl_request *request, const ProtobufCMessage *
     submit(job);
 }
 
-static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_index(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Disk__V1__NodeRequest *in)
 {
+    (void)agent, (void)in;
     static const char *const names[] = {"directory", "initgpt",  "list", "lvm",    "lvmthin",
                                         "smart",     "wipedisk", "zfs",  "zfs-arc"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Guest__V1__SubdirReply reply = pb_guest_subdir_reply();
-    (void)input;
-    (void)user;
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
         Atoll__Guest__V1__Subdir *entry = pb_guest_subdir_new(arena);
         entry->name = entry->subdir = atl_arena_strdup(arena, names[i]);
@@ -203,32 +209,19 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(disk_v1_Disks, struct storage_agent, .Index = handle_index, .List = handle_list,
+             .GetSmart = handle_smart, .Initialize = storage_rpc_initialize_disk,
+             .Wipe = storage_rpc_wipe_disk, .ListFolders = handle_report,
+             .CreateFolder = storage_rpc_create_folder, .RemoveFolder = storage_rpc_remove_folder,
+             .ListGroups = handle_report, .CreateGroup = storage_rpc_create_group,
+             .RemoveGroup = storage_rpc_remove_group, .ListThinPools = handle_report,
+             .CreateThinPool = storage_rpc_create_thin_pool, .RemoveThinPool = storage_rpc_remove_thin_pool,
+             .ListPools = handle_report, .CreatePool = storage_rpc_create_pool, .GetPool = handle_pool,
+             .UpdatePool = handle_schedule, .RemovePool = storage_rpc_remove_pool, .Scrub = storage_rpc_scrub,
+             .Replace = storage_rpc_replace_member, .Attach = storage_rpc_attach_member,
+             .Extend = storage_rpc_extend_pool, .GetArc = handle_report, .SetArc = handle_set_arc);
+
 void storage_serve_disks(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Index", handle_index},
-                                                  {"List", handle_list},
-                                                  {"GetSmart", handle_smart},
-                                                  {"Initialize", storage_rpc_initialize_disk},
-                                                  {"Wipe", storage_rpc_wipe_disk},
-                                                  {"ListFolders", handle_report},
-                                                  {"CreateFolder", storage_rpc_create_folder},
-                                                  {"RemoveFolder", storage_rpc_remove_folder},
-                                                  {"ListGroups", handle_report},
-                                                  {"CreateGroup", storage_rpc_create_group},
-                                                  {"RemoveGroup", storage_rpc_remove_group},
-                                                  {"ListThinPools", handle_report},
-                                                  {"CreateThinPool", storage_rpc_create_thin_pool},
-                                                  {"RemoveThinPool", storage_rpc_remove_thin_pool},
-                                                  {"ListPools", handle_report},
-                                                  {"CreatePool", storage_rpc_create_pool},
-                                                  {"GetPool", handle_pool},
-                                                  {"UpdatePool", handle_schedule},
-                                                  {"RemovePool", storage_rpc_remove_pool},
-                                                  {"Scrub", storage_rpc_scrub},
-                                                  {"Replace", storage_rpc_replace_member},
-                                                  {"Attach", storage_rpc_attach_member},
-                                                  {"Extend", storage_rpc_extend_pool},
-                                                  {"GetArc", handle_report},
-                                                  {"SetArc", handle_set_arc}};
-    atl_bus_serve(agent->bus, &atl_svc_disk_v1_Disks, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, disk_v1_Disks, agent);
 }

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "atoll/image/v1/catalogue.atl.h"
 #include "atoll/image/v1/work.pb-c.h"
 #include "core/download/catalogue.h"
 #include "storage.h"
@@ -14,7 +15,8 @@
 void storage_serve_downloads(struct storage_agent *agent); /* rpc_url.c */
 void storage_serve_catalogue(struct storage_agent *agent); /* rpc_catalogue.c */
 void storage_serve_sources(struct storage_agent *agent);   /* rpc_sources.c */
-atl_handler_fn storage_rpc_resolve;                        /* rpc_resolve.c */
+void storage_rpc_resolve(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Image__V1__ResolveRequest *in); /* rpc_resolve.c */
 
 /* --- atoll-fetch (fetcher.c) --- */
 

@@ -4,6 +4,7 @@
 #include "atoll/image/v1/catalogue.msg.h"
 #include "atoll/image/v1/work.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "core/download/url.h"
 #include "download/download.h"
 
@@ -33,10 +34,10 @@ static void list_images(struct storage_job *job)
              ->base;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Image__V1__ListRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__ListRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job != NULL)
         storage_job_submit(job, list_images);
 }
@@ -50,18 +51,18 @@ static void list_templates(struct storage_job *job)
     job->output = &storage_catalogue_appliances(&view->catalogue)->base;
 }
 
-static void handle_list_templates(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_list_templates(struct storage_agent *agent, struct atl_request *request,
+                                  const Atoll__Image__V1__ListTemplatesRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__ListTemplatesRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job != NULL)
         storage_job_submit(job, list_templates);
 }
 
-static void handle_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_update(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Image__V1__NodeRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__NodeRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     const struct storage_view *view = job->extra;
@@ -106,10 +107,10 @@ static void check_server(struct storage_job *job)
     job->output = &pb_task_nothing_new(&job->arena)->base;
 }
 
-static void handle_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_check(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Image__V1__CheckRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__CheckRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     for (size_t i = 0; i < job->config.count; i++) {
@@ -153,10 +154,10 @@ static void plan_image(struct storage_job *job)
     job->output = &download->base;
 }
 
-static void handle_download(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_download(struct storage_agent *agent, struct atl_request *request,
+                            const Atoll__Image__V1__DownloadRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__DownloadRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     job->finish = start_planned;
@@ -179,33 +180,30 @@ static void plan_template(struct storage_job *job)
     job->output = download != NULL ? &download->base : NULL;
 }
 
-static void handle_download_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_download_template(struct storage_agent *agent, struct atl_request *request,
+                                     const Atoll__Image__V1__DownloadTemplateRequest *in)
 {
-    struct storage_job *job =
-        open_job(user, request, input, ((const Atoll__Image__V1__DownloadTemplateRequest *)input)->node);
+    struct storage_job *job = open_job(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     job->finish = start_planned;
     storage_job_submit(job, plan_template);
 }
 
-static void handle_begin(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_begin(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Image__V1__BeginRequest *in)
 {
-    const Atoll__Image__V1__BeginRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job != NULL)
         storage_download_start(job, in->download, in->user);
 }
 
+ATL_HANDLERS(image_v1_Catalogue, struct storage_agent, .List = handle_list, .Update = handle_update,
+             .Check = handle_check, .Download = handle_download, .ListTemplates = handle_list_templates,
+             .DownloadTemplate = handle_download_template, .Resolve = storage_rpc_resolve,
+             .Begin = handle_begin);
+
 void storage_serve_catalogue(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"List", handle_list},
-                                                  {"Update", handle_update},
-                                                  {"Check", handle_check},
-                                                  {"Download", handle_download},
-                                                  {"ListTemplates", handle_list_templates},
-                                                  {"DownloadTemplate", handle_download_template},
-                                                  {"Resolve", storage_rpc_resolve},
-                                                  {"Begin", handle_begin}};
-    atl_bus_serve(agent->bus, &atl_svc_image_v1_Catalogue, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, image_v1_Catalogue, agent);
 }

@@ -190,14 +190,15 @@ static void resolve(struct storage_job *job)
         resolve_image(job);
 }
 
-void storage_rpc_resolve(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_resolve(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Image__V1__ResolveRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     struct storage_view *view = job != NULL ? storage_view_new(job) : NULL;
     if (view == NULL)
         return;
     struct resolve_op *op = atl_arena_new(&job->arena, struct resolve_op);
-    op->in = (const void *)input;
+    op->in = in;
     op->out = pb_image_resolved_new(&job->arena);
     op->view = view;
     op->is_container = strcmp(op->in->kind, "ct") == 0;

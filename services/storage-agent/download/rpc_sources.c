@@ -1,6 +1,7 @@
 /* Methods that show and change the sources of the catalogue. */
 #include "atoll/image/v1/catalogue.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "download/download.h"
 #include "tree/cache_text.h"
 
@@ -27,37 +28,31 @@ static enum atl_code read_for_caller(struct storage_agent *agent, struct atl_req
     return ATL_OK;
 }
 
-static void handle_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_list(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Image__V1__ListSourcesRequest *in, struct atl_error *err)
 {
-    struct storage_agent *agent = user;
+    (void)in;
     Atoll__Image__V1__ListSourcesReply reply = pb_image_list_sources_reply();
     struct storage_sources sources = {0};
-    struct atl_error error = {0};
-    (void)input;
-    if (read_for_caller(agent, request, &sources, &error) != ATL_OK) {
-        atl_request_fail(request, &error, NULL);
-        return;
-    }
+    ATL_TRY(read_for_caller(agent, request, &sources, err));
     reply.entry = sources.rows;
     reply.n_entry = sources.count;
     atl_tree_cache_warn(atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCES_FILE), request);
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
-static void handle_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Image__V1__SourceRequest *in, struct atl_error *err)
 {
-    const char *id = ((const Atoll__Image__V1__SourceRequest *)input)->id;
+    const char *id = in->id;
     struct storage_sources sources = {0};
-    struct atl_error error = {0};
-    const bool is_read = read_for_caller(user, request, &sources, &error) == ATL_OK;
+    const bool is_read = read_for_caller(agent, request, &sources, err) == ATL_OK;
     const Atoll__Image__V1__SourceRow *row = is_read ? storage_sources_find(&sources, id) : NULL;
-    if (row != NULL) {
-        atl_request_reply(request, &row->base);
-        return;
-    }
+    if (row != NULL)
+        return atl_request_reply(request, &row->base);
     if (is_read)
-        (void)atl_fail(&error, ATL_E_ABSENT, "id", "source '%s' does not exist", id);
-    atl_request_fail(request, &error, NULL);
+        (void)atl_fail(err, ATL_E_ABSENT, "id", "source '%s' does not exist", id);
+    return err->code;
 }
 
 static enum atl_code apply_change(const struct storage_sources *sources, const ProtobufCMessage *input,
@@ -110,12 +105,11 @@ static void handle_change(struct atl_request *request, const ProtobufCMessage *i
     atl_edit_begin(((struct storage_agent *)user)->edits, &edit);
 }
 
+ATL_HANDLERS(image_v1_Sources, struct storage_agent, .ListSources_try = handle_list,
+             .GetSource_try = handle_get, .CreateSource_any = handle_change,
+             .UpdateSource_any = handle_change, .DeleteSource_any = handle_change);
+
 void storage_serve_sources(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"ListSources", handle_list},
-                                                  {"GetSource", handle_get},
-                                                  {"CreateSource", handle_change},
-                                                  {"UpdateSource", handle_change},
-                                                  {"DeleteSource", handle_change}};
-    atl_bus_serve(agent->bus, &atl_svc_image_v1_Sources, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, image_v1_Sources, agent);
 }

@@ -3,6 +3,7 @@
 
 #include "atoll/image/v1/download.msg.h"
 #include "atoll/image/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "core/download/registry.h"
 #include "download/download.h"
 #include "pure/lines.h"
@@ -24,10 +25,10 @@ static enum atl_code read_checksum(const Atoll__Image__V1__DownloadUrlRequest *i
     return ATL_OK;
 }
 
-static void handle_download(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_download(struct storage_agent *agent, struct atl_request *request,
+                            const Atoll__Image__V1__DownloadUrlRequest *in)
 {
-    const Atoll__Image__V1__DownloadUrlRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     Atoll__Image__V1__DownloadJob download = pb_image_download_job();
     Atoll__Image__V1__Fetch fetch = pb_image_fetch();
     enum storage_content content = STORAGE_ISO;
@@ -50,10 +51,10 @@ static void handle_download(struct atl_request *request, const ProtobufCMessage 
     storage_download_start(job, &download, NULL);
 }
 
-static void handle_pull(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_pull(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Image__V1__OciPullRequest *in)
 {
-    const Atoll__Image__V1__OciPullRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     Atoll__Image__V1__DownloadJob *download = NULL;
     if (job == NULL)
         return;
@@ -88,20 +89,20 @@ static Atoll__Image__V1__Fetch *new_query(struct storage_job *job, const char *v
     return fetch;
 }
 
-static void handle_query(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_query(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Image__V1__QueryUrlRequest *in)
 {
-    const Atoll__Image__V1__QueryUrlRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     new_query(job, "probe", in->has_verify_certificates && !in->verify_certificates)->url = in->url;
     storage_download_submit(job, ask_server);
 }
 
-static void handle_tags(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_tags(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Image__V1__ListTagsRequest *in)
 {
-    const Atoll__Image__V1__ListTagsRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     struct storage_reference reference;
     if (job == NULL)
         return;
@@ -118,11 +119,10 @@ static void handle_tags(struct atl_request *request, const ProtobufCMessage *inp
     storage_download_submit(job, ask_server);
 }
 
+ATL_HANDLERS(image_v1_Downloads, struct storage_agent, .DownloadUrl = handle_download,
+             .QueryUrl = handle_query, .Pull = handle_pull, .ListTags = handle_tags);
+
 void storage_serve_downloads(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"DownloadUrl", handle_download},
-                                                  {"QueryUrl", handle_query},
-                                                  {"Pull", handle_pull},
-                                                  {"ListTags", handle_tags}};
-    atl_bus_serve(agent->bus, &atl_svc_image_v1_Downloads, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, image_v1_Downloads, agent);
 }

@@ -3,6 +3,7 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "import/esxi.h"
 #include "import/import.h"
 
@@ -33,10 +34,10 @@ static void read_metadata(struct storage_job *job)
         job->output = &metadata->base;
 }
 
-static void rpc_get_metadata(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_get_metadata(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__ImportMetadataRequest *in)
 {
-    const Atoll__Storage__V1__ImportMetadataRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, in->node);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
     const char *prefix = atl_arena_format(&job->arena, "%s:", in->storage);
@@ -115,10 +116,10 @@ static enum atl_code add_disk(struct storage_job *job, const char *volid)
     return ATL_OK;
 }
 
-static void rpc_locate_disks(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_locate_disks(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__LocateDisksRequest *in)
 {
-    const Atoll__Storage__V1__LocateDisksRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     if (in->n_volid == 0)
@@ -132,10 +133,12 @@ static void rpc_locate_disks(struct atl_request *request, const ProtobufCMessage
         storage_job_submit(job, measure_disks);
 }
 
+ATL_HANDLERS(storage_v1_Imports, struct storage_agent, .GetImportMetadata = rpc_get_metadata);
+
+ATL_HANDLERS(storage_v1_ImportSources, struct storage_agent, .LocateDisks = rpc_locate_disks);
+
 void storage_serve_imports(struct storage_agent *agent)
 {
-    static const struct atl_handler imports[] = {{"GetImportMetadata", rpc_get_metadata}};
-    static const struct atl_handler sources[] = {{"LocateDisks", rpc_locate_disks}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Imports, imports, ATL_COUNT(imports), agent);
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_ImportSources, sources, ATL_COUNT(sources), agent);
+    ATL_SERVE(agent->bus, storage_v1_Imports, agent);
+    ATL_SERVE(agent->bus, storage_v1_ImportSources, agent);
 }

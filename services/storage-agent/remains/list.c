@@ -208,9 +208,10 @@ static bool is_searched(const struct storage_job *job, const struct storage_defi
            !storage_is_on_node(storage, other);
 }
 
-void storage_rpc_list_ids(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_list_ids(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__FindRemainsRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     const atl_ns remaining = atl_request_remaining(request);
@@ -218,7 +219,7 @@ void storage_rpc_list_ids(struct atl_request *request, const ProtobufCMessage *i
     listing->lister = job->agent->lister;
     listing->job = job;
     listing->reply = pb_storage_list_ids_reply_new(&job->arena);
-    listing->vmid = ((const Atoll__Storage__V1__FindRemainsRequest *)input)->vmid;
+    listing->vmid = in->vmid;
     listing->is_hurried = remaining <= hurried_max;
     listing->waiting = 1; /* held until all parts have started */
     listing->lister->turn++;

@@ -12,7 +12,8 @@
 struct storage_lister *storage_lister_new(struct atl_loop *loop);
 /* Waits for its threads. */
 void storage_lister_free(struct storage_lister **lister);
-void storage_rpc_list_ids(struct atl_request *request, const ProtobufCMessage *input, void *user);
+void storage_rpc_list_ids(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__FindRemainsRequest *in);
 
 /* --- search.c --- */
 

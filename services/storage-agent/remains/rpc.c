@@ -1,5 +1,6 @@
 /* The service Remains. */
 #include "atoll/storage/v1/remains.msg.h"
+#include "bus/handlers.h"
 #include "remains/remains.h"
 
 /* --- DescribeId --- */
@@ -31,11 +32,11 @@ static void on_searched(struct storage_search *search)
     atl_request_reply(op->request, &reply.base);
 }
 
-static void handle_describe(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_describe(struct storage_agent *agent, struct atl_request *request,
+                            const Atoll__Storage__V1__FindRemainsRequest *params)
 {
-    const Atoll__Storage__V1__FindRemainsRequest *params = (const void *)input;
     struct search_op *op = atl_arena_new(atl_request_arena(request), struct search_op);
-    *op = (struct search_op){.search = {.agent = user,
+    *op = (struct search_op){.search = {.agent = agent,
                                         .arena = atl_request_arena(request),
                                         .vmid = params->vmid,
                                         .deadline = STORAGE_SEARCH_WAIT,
@@ -64,26 +65,27 @@ static void on_ids_found(struct storage_search *search)
     atl_request_reply(op->request, &reply.base);
 }
 
-static void handle_search(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_search(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__FindRemainsRequest *params)
 {
-    const Atoll__Storage__V1__FindRemainsRequest *params = (const void *)input;
     struct search_op *op = atl_arena_new(atl_request_arena(request), struct search_op);
     *op = (struct search_op){
-        .search = {.agent = user,
+        .search = {.agent = agent,
                    .arena = atl_request_arena(request),
                    .vmid = params->vmid,
                    .deadline = params->wait_ms != 0 ? params->wait_ms * ATL_MS : STORAGE_SEARCH_WAIT,
                    .done = on_ids_found},
         .request = request};
-    if (params->vmid != 0 && storage_id_has_guest(user, params->vmid))
+    if (params->vmid != 0 && storage_id_has_guest(agent, params->vmid))
         on_ids_found(&op->search);
     else
         storage_search_begin(&op->search);
 }
 
+ATL_HANDLERS(storage_v1_Remains, struct storage_agent, .ListIds = storage_rpc_list_ids,
+             .DescribeId = handle_describe, .SearchIds = handle_search);
+
 void storage_serve_remains(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"ListIds", storage_rpc_list_ids}, {"DescribeId", handle_describe}, {"SearchIds", handle_search}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Remains, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Remains, agent);
 }

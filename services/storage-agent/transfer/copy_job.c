@@ -129,22 +129,18 @@ static void on_wait_end(struct atl_request *request, bool cancelled, void *user)
     free(waiter);
 }
 
-void storage_rpc_import_wait(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code storage_rpc_import_wait(struct storage_agent *agent, struct atl_request *request,
+                                      const Atoll__Storage__V1__ImportWaitRequest *wait,
+                                      struct atl_error *err)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__ImportWaitRequest *wait = (const void *)input;
     struct storage_copy *copy = find_copy(agent->copies, wait->job);
-    if (copy == NULL) {
-        struct atl_error err = {0};
-        (void)atl_fail(&err, ATL_E_ABSENT, "job",
-                       "unknown copy job; an interrupted job leaves no volume behind");
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    if (copy == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "job",
+                        "unknown copy job; an interrupted job leaves no volume behind");
     copy->polled_at = atl_loop_now(agent->loop);
     if (copy->state != STORAGE_COPY_RUNNING || !wait->has_wait_ms || wait->wait_ms == 0) {
         answer_wait(copy, request);
-        return;
+        return ATL_OK;
     }
     struct storage_waiter *waiter = atl_new0(struct storage_waiter);
     waiter->copy = copy;
@@ -152,12 +148,12 @@ void storage_rpc_import_wait(struct atl_request *request, const ProtobufCMessage
     waiter->next = copy->waiters;
     copy->waiters = waiter;
     atl_request_hold(request, wait->wait_ms * ATL_MS, on_wait_end, waiter);
+    return ATL_OK;
 }
 
-void storage_rpc_import_cancel(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_import_cancel(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__ImportCancelRequest *cancel)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__ImportCancelRequest *cancel = (const void *)input;
     struct storage_copy *copy = find_copy(agent->copies, cancel->job);
     if (copy != NULL)
         cancel_copy(copy);
@@ -166,10 +162,9 @@ void storage_rpc_import_cancel(struct atl_request *request, const ProtobufCMessa
 }
 
 /* Also cancels jobs that are still being prepared. They end as soon as they start. */
-void storage_rpc_stop_imports(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_stop_imports(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__StopImportsRequest *stop)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__StopImportsRequest *stop = (const void *)input;
     Atoll__Storage__V1__StopImportsReply reply = pb_storage_stop_imports_reply();
     for (struct storage_copy *copy = agent->copies->first; copy != NULL; copy = copy->next) {
         if (copy->import_vmid != stop->vmid || copy->state != STORAGE_COPY_RUNNING)

@@ -1,5 +1,6 @@
 /* The service Conversions of volume.proto. */
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "storage.h"
 
 /* A qcow2 image on a device needs room for its tables, which only the format of a new chain provides. */
@@ -9,11 +10,11 @@ static bool is_receivable(const struct storage_definition *storage, enum storage
            (format != STORAGE_QCOW2 || storage_access_of(storage) != STORAGE_DEVICES);
 }
 
-static void rpc_list_receivable(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_receivable(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Storage__V1__CheckRequest *params)
 {
     static const enum storage_format formats[] = {STORAGE_RAW, STORAGE_QCOW2, STORAGE_SUBVOL};
-    const Atoll__Storage__V1__CheckRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     if (storage_job_storage(job, params->storage, STORAGE_CONTENTS) != ATL_OK) {
@@ -43,19 +44,20 @@ static void measure_folder(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_measure_folder(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_measure_folder(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__PathRequest *params)
 {
-    const Atoll__Storage__V1__PathRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, params->volid);
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
     if (job == NULL)
         return;
     job->pool = job->agent->clone_pool;
     storage_job_submit(job, measure_folder);
 }
 
+ATL_HANDLERS(storage_v1_Conversions, struct storage_agent, .ListReceivable = rpc_list_receivable,
+             .MeasureFolder = rpc_measure_folder);
+
 void storage_serve_conversions(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"ListReceivable", rpc_list_receivable},
-                                                  {"MeasureFolder", rpc_measure_folder}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Conversions, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Conversions, agent);
 }

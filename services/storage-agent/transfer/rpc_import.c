@@ -316,10 +316,10 @@ static enum atl_code create_copy(struct storage_job *job, struct import_op *impo
     return code;
 }
 
-void storage_rpc_import(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_import(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__ImportRequest *params)
 {
-    const Atoll__Storage__V1__ImportRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     struct import_op *import_op = atl_arena_new(&job->arena, struct import_op);

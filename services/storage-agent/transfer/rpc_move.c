@@ -331,10 +331,10 @@ static enum atl_code plan_snapshot(struct storage_copy *copy,
     return ATL_OK;
 }
 
-void storage_rpc_receive(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_receive(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__ReceiveRequest *params)
 {
-    const Atoll__Storage__V1__ReceiveRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     bool rootdir = strcmp(params->purpose, "rootdir") == 0;

@@ -121,10 +121,10 @@ static bool takes_long(const struct storage_definition *storage, const struct al
            !(op->plan.may_be_dirty || (storage_health_peek(storage, &usage) && usage.is_zeroed));
 }
 
-void storage_rpc_alloc(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__AllocRequest *params)
 {
-    const Atoll__Storage__V1__AllocRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     if (strcmp(params->purpose, "scratch") == 0) {

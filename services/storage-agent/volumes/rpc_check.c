@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/check.msg.h"
+#include "bus/handlers.h"
 #include "core/damage.h"
 #include "pure/replica_record.h"
 #include "storage.h"
@@ -95,9 +96,10 @@ static void inspect_volumes(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_inspect(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_inspect(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Cluster__V1__InspectRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job != NULL)
         storage_job_submit(job, inspect_volumes);
 }
@@ -180,22 +182,16 @@ static size_t list_nodes(const struct storage_agent *agent, struct atl_arena *ar
     return count;
 }
 
-static void rpc_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_check(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Cluster__V1__GuestCheckRequest *in, struct atl_error *err)
 {
-    (void)input;
-    struct storage_agent *agent = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct check *check = atl_arena_new(arena, struct check);
-    struct atl_error err = {0};
     const char *nodes[NODES_MAX];
-    enum atl_code code =
-        agent->checks < CHECKS_MAX
-            ? storage_read_config(agent, arena, &check->config, &err)
-            : atl_fail(&err, ATL_E_LIMIT, NULL, "%d checks are already running, try again later", CHECKS_MAX);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    if (agent->checks >= CHECKS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "%d checks are already running, try again later", CHECKS_MAX);
+    ATL_TRY(storage_read_config(agent, arena, &check->config, err));
     agent->checks++;
     check->agent = agent;
     check->request = request;
@@ -219,10 +215,12 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
             storage_damage_read_replicas(check->damage, guest, record->bytes, record->size);
     }
     query_nodes(check, STORAGE_ROUND_OWN);
+    return ATL_OK;
 }
+
+ATL_HANDLERS(cluster_v1_GuestCheck, struct storage_agent, .Check_try = rpc_check, .Inspect = rpc_inspect);
 
 void storage_serve_check(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Check", rpc_check}, {"Inspect", rpc_inspect}};
-    atl_bus_serve(agent->bus, &atl_svc_cluster_v1_GuestCheck, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, cluster_v1_GuestCheck, agent);
 }

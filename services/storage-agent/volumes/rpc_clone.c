@@ -293,10 +293,10 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
     copy->op = op;
 }
 
-void storage_rpc_copy(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_copy(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__CopyVolumeRequest *params)
 {
-    const Atoll__Storage__V1__CopyVolumeRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, params->volid);
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
     if (job == NULL)
         return;
     enum storage_content content = strcmp(params->purpose, "rootdir") == 0 ? STORAGE_ROOTDIR : STORAGE_IMAGES;
@@ -323,10 +323,10 @@ static void make_base(struct storage_job *job)
         storage_job_describe(job, &base, false);
 }
 
-void storage_rpc_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_template(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__PathRequest *params)
 {
-    const Atoll__Storage__V1__PathRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, params->volid);
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
     if (job == NULL)
         return;
     const struct storage_use *use = job->volume.base ? NULL : storage_job_find_use(job, false);
@@ -356,10 +356,10 @@ static void link_volume(struct storage_job *job)
         job->output = &storage_volume_info_new(&job->arena, job->storage, &clone, &info, false)->base;
 }
 
-void storage_rpc_link(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_link(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__LinkRequest *params)
 {
-    const Atoll__Storage__V1__LinkRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, params->volid);
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
     if (job != NULL)
         storage_job_submit(job, link_volume);
 }
@@ -404,10 +404,10 @@ static void rename_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
-void storage_rpc_rename(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_rename(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__RenameRequest *params)
 {
-    const Atoll__Storage__V1__RenameRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_of_disk(user, request, input, params->volid);
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
     if (job != NULL)
         storage_job_submit(job, rename_volume);
 }

@@ -1,5 +1,6 @@
 /* The method of atoll.local.v1.Storage: the path of a volume that need not exist. */
 #include "atoll/local/v1/local.msg.h"
+#include "bus/handlers.h"
 #include "content/volume_tasks.h"
 #include "storage.h"
 
@@ -15,10 +16,10 @@ static void find_path(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_path(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_path(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Local__V1__PathRequest *in)
 {
-    const Atoll__Local__V1__PathRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     if (storage_job_volume(job, NULL, in->volume, "volume") != ATL_OK) {
@@ -28,9 +29,10 @@ static void rpc_path(struct atl_request *request, const ProtobufCMessage *input,
     storage_job_submit(job, find_path);
 }
 
+ATL_HANDLERS(local_v1_Storage, struct storage_agent, .Path = rpc_path, .Export = storage_rpc_export,
+             .Import = storage_rpc_import_stream);
+
 void storage_serve_path(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"Path", rpc_path}, {"Export", storage_rpc_export}, {"Import", storage_rpc_import_stream}};
-    atl_bus_serve(agent->bus, &atl_svc_local_v1_Storage, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, local_v1_Storage, agent);
 }

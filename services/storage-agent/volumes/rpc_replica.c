@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/digest.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "core/lun.h"
 #include "drivers/replica.h"
 #include "io/block_digest.h"
@@ -121,10 +122,10 @@ static void stage_replica(struct storage_job *job)
     job->output = &reply->base;
 }
 
-void storage_rpc_stage_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_stage_replica(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__ReplicaRequest *in)
 {
-    struct storage_job *job =
-        new_job(user, request, input, ((const Atoll__Storage__V1__ReplicaRequest *)input)->volid);
+    struct storage_job *job = new_job(agent, request, &in->base, in->volid);
     if (job != NULL)
         storage_job_submit(job, stage_replica);
 }
@@ -136,10 +137,10 @@ static void unstage_replica(struct storage_job *job)
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
-void storage_rpc_unstage_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_unstage_replica(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Storage__V1__PathRequest *in)
 {
-    struct storage_job *job =
-        new_job(user, request, input, ((const Atoll__Storage__V1__PathRequest *)input)->volid);
+    struct storage_job *job = new_job(agent, request, &in->base, in->volid);
     if (job != NULL)
         storage_job_submit(job, unstage_replica);
 }
@@ -154,10 +155,10 @@ static void prune_generations(struct storage_job *job)
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
-void storage_rpc_prune_generations(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_prune_generations(struct storage_agent *agent, struct atl_request *request,
+                                   const Atoll__Storage__V1__PruneGenerationsRequest *in)
 {
-    struct storage_job *job =
-        new_job(user, request, input, ((const Atoll__Storage__V1__PruneGenerationsRequest *)input)->volid);
+    struct storage_job *job = new_job(agent, request, &in->base, in->volid);
     if (job != NULL)
         storage_job_submit(job, prune_generations);
 }
@@ -183,10 +184,10 @@ static void read_digests(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void handle_read_digests(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_read_digests(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Storage__V1__ReadDigestsRequest *params)
 {
-    const Atoll__Storage__V1__ReadDigestsRequest *params = (const void *)input;
-    struct storage_job *job = new_job(user, request, input, params->volid);
+    struct storage_job *job = new_job(agent, request, &params->base, params->volid);
     if (job == NULL)
         return;
     if (job->volume.format == STORAGE_RAW && storage_stream_of(job->storage, &job->volume) == NULL &&
@@ -199,10 +200,11 @@ static void handle_read_digests(struct atl_request *request, const ProtobufCMess
     storage_job_fail(job);
 }
 
+ATL_HANDLERS(storage_v1_ReplicaDigests, struct storage_agent, .Read = handle_read_digests);
+
 void storage_serve_replica_digests(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Read", handle_read_digests}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_ReplicaDigests, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_ReplicaDigests, agent);
 }
 
 /* --- SettleReplica --- */
@@ -234,11 +236,10 @@ static const char *copy_text(struct storage_copy *copy, const char *text)
     return text != NULL ? atl_arena_strdup(&copy->arena, text) : NULL;
 }
 
-void storage_rpc_settle_replica(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_settle_replica(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Storage__V1__ReplicaRequest *params)
 {
-    struct storage_agent *agent = user;
-    const Atoll__Storage__V1__ReplicaRequest *params = (const void *)input;
-    struct storage_job *job = new_job(agent, request, input, params->volid);
+    struct storage_job *job = new_job(agent, request, &params->base, params->volid);
     struct storage_copy *copy = NULL;
     if (job == NULL)
         return;
@@ -296,12 +297,13 @@ static void drop_replicas(struct storage_job *job)
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
-void storage_rpc_drop_replicas(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_drop_replicas(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__DropReplicasRequest *in)
 {
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
-    if (check_guest_elsewhere(job, ((const Atoll__Storage__V1__DropReplicasRequest *)input)->vmid) == ATL_OK)
+    if (check_guest_elsewhere(job, in->vmid) == ATL_OK)
         storage_job_submit(job, drop_replicas);
     else
         storage_job_fail(job);

@@ -5,8 +5,16 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "storage.h"
 
-atl_handler_fn storage_rpc_stage_replica, storage_rpc_unstage_replica, storage_rpc_prune_generations,
-    storage_rpc_settle_replica, storage_rpc_drop_replicas;
+void storage_rpc_stage_replica(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__ReplicaRequest *in);
+void storage_rpc_unstage_replica(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Storage__V1__PathRequest *in);
+void storage_rpc_prune_generations(struct storage_agent *agent, struct atl_request *request,
+                                   const Atoll__Storage__V1__PruneGenerationsRequest *in);
+void storage_rpc_settle_replica(struct storage_agent *agent, struct atl_request *request,
+                                const Atoll__Storage__V1__ReplicaRequest *params);
+void storage_rpc_drop_replicas(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__DropReplicasRequest *in);
 
 /* send_staged.c: Send with replica.needed_bytes, which is the length of an image on a scratch volume. */
 atl_handler_fn storage_rpc_send_staged;

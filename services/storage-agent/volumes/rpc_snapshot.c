@@ -71,23 +71,26 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     storage_job_end(job);
 }
 
-void storage_rpc_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_snapshot(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__SnapshotRequest *in)
 {
-    start_action(user, request, input,
-                 ((const Atoll__Storage__V1__SnapshotRequest *)input)->draft ? DRAFT : TAKE);
+    start_action(agent, request, &in->base, in->draft ? DRAFT : TAKE);
 }
 
-void storage_rpc_find_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_find_snapshot(struct storage_agent *agent, struct atl_request *request,
+                               const Atoll__Storage__V1__SnapshotRequest *in)
 {
-    start_action(user, request, input, FIND);
+    start_action(agent, request, &in->base, FIND);
 }
 
-void storage_rpc_rollback(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_rollback(struct storage_agent *agent, struct atl_request *request,
+                          const Atoll__Storage__V1__SnapshotRequest *in)
 {
-    start_action(user, request, input, ROLL_BACK);
+    start_action(agent, request, &in->base, ROLL_BACK);
 }
 
-void storage_rpc_delete_snapshot(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void storage_rpc_delete_snapshot(struct storage_agent *agent, struct atl_request *request,
+                                 const Atoll__Storage__V1__SnapshotRequest *in)
 {
-    start_action(user, request, input, DELETE);
+    start_action(agent, request, &in->base, DELETE);
 }

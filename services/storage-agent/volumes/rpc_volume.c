@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "bus/handlers.h"
 #include "content/alias.h"
 #include "core/history.h"
 #include "drivers/device.h"
@@ -134,14 +135,16 @@ static void find_volume(struct atl_request *request, const ProtobufCMessage *inp
     storage_job_submit(job, inspect_volume);
 }
 
-static void rpc_path(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_path(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Storage__V1__PathRequest *in)
 {
-    find_volume(request, input, user, false);
+    find_volume(request, &in->base, agent, false);
 }
 
-static void rpc_prepare(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_prepare(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__PathRequest *in)
 {
-    find_volume(request, input, user, true);
+    find_volume(request, &in->base, agent, true);
 }
 
 static void release_volume(struct storage_job *job)
@@ -151,10 +154,10 @@ static void release_volume(struct storage_job *job)
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
-static void rpc_release(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_release(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__PathRequest *params)
 {
-    const Atoll__Storage__V1__PathRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK)
@@ -198,10 +201,10 @@ static void free_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_free(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_free(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Storage__V1__FreeRequest *params)
 {
-    const Atoll__Storage__V1__FreeRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK) {
@@ -261,10 +264,10 @@ static void resize_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_resize(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_resize(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__ResizeRequest *params)
 {
-    const Atoll__Storage__V1__ResizeRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK)
@@ -326,10 +329,10 @@ static void list_of_guest(struct storage_job *job)
     job->output = &reply->base;
 }
 
-static void rpc_list_of_guest(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_list_of_guest(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__ListOfGuestRequest *params)
 {
-    const Atoll__Storage__V1__ListOfGuestRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     size_t count = 0;
@@ -385,10 +388,10 @@ static void describe_storage(struct storage_job *job, Atoll__Storage__V1__CheckR
     }
 }
 
-static void rpc_check(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_check(struct storage_agent *agent, struct atl_request *request,
+                      const Atoll__Storage__V1__CheckRequest *params)
 {
-    const Atoll__Storage__V1__CheckRequest *params = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
     Atoll__Storage__V1__CheckReply *reply = pb_storage_check_reply_new(&job->arena);
@@ -419,46 +422,29 @@ static void rpc_check(struct atl_request *request, const ProtobufCMessage *input
         storage_job_end(job);
 }
 
-static void rpc_send(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_send(struct storage_agent *agent, struct atl_request *request,
+                     const Atoll__Storage__V1__SendRequest *in)
 {
-    const Atoll__Storage__V1__ReplicaRequest *replica =
-        ((const Atoll__Storage__V1__SendRequest *)input)->replica;
-    (replica != NULL && replica->has_needed_bytes ? storage_rpc_send_staged : storage_rpc_send)(request,
-                                                                                                input, user);
+    const Atoll__Storage__V1__ReplicaRequest *replica = in->replica;
+    (replica != NULL && replica->has_needed_bytes ? storage_rpc_send_staged
+                                                  : storage_rpc_send)(request, &in->base, agent);
 }
+
+ATL_HANDLERS(storage_v1_Volumes, struct storage_agent, .Alloc = storage_rpc_alloc,
+             .Import = storage_rpc_import, .ImportWait_try = storage_rpc_import_wait,
+             .ImportCancel = storage_rpc_import_cancel, .StopImports = storage_rpc_stop_imports,
+             .Receive = storage_rpc_receive, .Send = rpc_send, .Snapshot = storage_rpc_snapshot,
+             .FindSnapshot = storage_rpc_find_snapshot, .Rollback = storage_rpc_rollback,
+             .DeleteSnapshot = storage_rpc_delete_snapshot, .StageReplica = storage_rpc_stage_replica,
+             .UnstageReplica = storage_rpc_unstage_replica, .PruneGenerations = storage_rpc_prune_generations,
+             .SettleReplica = storage_rpc_settle_replica, .DropReplicas = storage_rpc_drop_replicas,
+             .Copy = storage_rpc_copy, .Template = storage_rpc_template, .Link = storage_rpc_link,
+             .Rename = storage_rpc_rename, .Prepare = rpc_prepare, .Release = rpc_release, .Path = rpc_path,
+             .Free = rpc_free, .Resize = rpc_resize, .ListOfGuest = rpc_list_of_guest, .Check = rpc_check);
 
 void storage_serve_volumes(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"Alloc", storage_rpc_alloc},
-        {"Import", storage_rpc_import},
-        {"ImportWait", storage_rpc_import_wait},
-        {"ImportCancel", storage_rpc_import_cancel},
-        {"StopImports", storage_rpc_stop_imports},
-        {"Receive", storage_rpc_receive},
-        {"Send", rpc_send},
-        {"Snapshot", storage_rpc_snapshot},
-        {"FindSnapshot", storage_rpc_find_snapshot},
-        {"Rollback", storage_rpc_rollback},
-        {"DeleteSnapshot", storage_rpc_delete_snapshot},
-        {"StageReplica", storage_rpc_stage_replica},
-        {"UnstageReplica", storage_rpc_unstage_replica},
-        {"PruneGenerations", storage_rpc_prune_generations},
-        {"SettleReplica", storage_rpc_settle_replica},
-        {"DropReplicas", storage_rpc_drop_replicas},
-        {"Copy", storage_rpc_copy},
-        {"Template", storage_rpc_template},
-        {"Link", storage_rpc_link},
-        {"Rename", storage_rpc_rename},
-        {"Prepare", rpc_prepare},
-        {"Release", rpc_release},
-        {"Path", rpc_path},
-        {"Free", rpc_free},
-        {"Resize", rpc_resize},
-        {"ListOfGuest", rpc_list_of_guest},
-        {"Check", rpc_check},
-    };
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Volumes, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Volumes, agent);
     storage_serve_replica_digests(agent);
     storage_start_scratch_sweep(agent);
 }

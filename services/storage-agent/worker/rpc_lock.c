@@ -3,6 +3,7 @@
 
 #include "atoll/storage/v1/lock.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "storage.h"
 #include "worker/lock.h"
 
@@ -13,10 +14,10 @@ static void break_lock(struct storage_job *job)
     job->output = &pb_task_nothing_new(&job->arena)->base;
 }
 
-static void rpc_unlock(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void rpc_unlock(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__UnlockRequest *in)
 {
-    const Atoll__Storage__V1__UnlockRequest *in = (const void *)input;
-    struct storage_job *job = storage_job_new(user, request, input, NULL);
+    struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
     job->code = storage_config_require(&job->config, in->storage, &job->storage, &job->err);
@@ -29,8 +30,9 @@ static void rpc_unlock(struct atl_request *request, const ProtobufCMessage *inpu
         storage_job_fail(job);
 }
 
+ATL_HANDLERS(storage_v1_StorageLocks, struct storage_agent, .Unlock = rpc_unlock);
+
 void storage_serve_locks(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {{"Unlock", rpc_unlock}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_StorageLocks, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_StorageLocks, agent);
 }

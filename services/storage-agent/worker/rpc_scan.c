@@ -3,6 +3,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
 #include "backup/server.h"
+#include "bus/handlers.h"
 #include "storage.h"
 #include "worker/worker.h"
 
@@ -55,11 +56,12 @@ static void answer_nfs(struct storage_job *job, Atoll__Storage__V1__WorkerFindin
     job->output = &reply->base;
 }
 
-static void handle_nfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_nfs(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__ScanServerRequest *in)
 {
     struct scan_op op = {.type = "nfs", .settings = pb_storage_config(), .answer = answer_nfs};
-    op.settings.server = ((const Atoll__Storage__V1__ScanServerRequest *)input)->server;
-    start_scan(user, request, input, &op);
+    op.settings.server = in->server;
+    start_scan(agent, request, &in->base, &op);
 }
 
 static void answer_cifs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
@@ -75,15 +77,15 @@ static void answer_cifs(struct storage_job *job, Atoll__Storage__V1__WorkerFindi
     job->output = &reply->base;
 }
 
-static void handle_cifs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_cifs(struct storage_agent *agent, struct atl_request *request,
+                        const Atoll__Storage__V1__ScanCifsRequest *in)
 {
-    const Atoll__Storage__V1__ScanCifsRequest *in = (const void *)input;
     struct scan_op op = {
         .type = "cifs", .settings = pb_storage_config(), .password = in->password, .answer = answer_cifs};
     op.settings.server = in->server;
     op.settings.username = in->username;
     op.settings.domain = in->domain;
-    start_scan(user, request, input, &op);
+    start_scan(agent, request, &in->base, &op);
 }
 
 static void answer_glusterfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
@@ -98,11 +100,12 @@ static void answer_glusterfs(struct storage_job *job, Atoll__Storage__V1__Worker
     job->output = &reply->base;
 }
 
-static void handle_glusterfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_glusterfs(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Storage__V1__ScanServerRequest *in)
 {
     struct scan_op op = {.type = "glusterfs", .settings = pb_storage_config(), .answer = answer_glusterfs};
-    op.settings.server = ((const Atoll__Storage__V1__ScanServerRequest *)input)->server;
-    start_scan(user, request, input, &op);
+    op.settings.server = in->server;
+    start_scan(agent, request, &in->base, &op);
 }
 
 static void answer_lvm(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
@@ -117,9 +120,10 @@ static void answer_lvm(struct storage_job *job, Atoll__Storage__V1__WorkerFindin
     job->output = &reply->base;
 }
 
-static void handle_lvm(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_lvm(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__ScanRequest *in)
 {
-    start_scan(user, request, input,
+    start_scan(agent, request, &in->base,
                &(const struct scan_op){.type = "lvm", .settings = pb_storage_config(), .answer = answer_lvm});
 }
 
@@ -135,11 +139,12 @@ static void answer_lvmthin(struct storage_job *job, Atoll__Storage__V1__WorkerFi
     job->output = &reply->base;
 }
 
-static void handle_lvmthin(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_lvmthin(struct storage_agent *agent, struct atl_request *request,
+                           const Atoll__Storage__V1__ScanThinRequest *in)
 {
     struct scan_op op = {.type = "lvmthin", .settings = pb_storage_config(), .answer = answer_lvmthin};
-    op.settings.vgname = ((const Atoll__Storage__V1__ScanThinRequest *)input)->vg;
-    start_scan(user, request, input, &op);
+    op.settings.vgname = in->vg;
+    start_scan(agent, request, &in->base, &op);
 }
 
 static void answer_iscsi(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
@@ -155,11 +160,12 @@ static void answer_iscsi(struct storage_job *job, Atoll__Storage__V1__WorkerFind
     job->output = &reply->base;
 }
 
-static void handle_iscsi(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_iscsi(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__ScanIscsiRequest *in)
 {
     struct scan_op op = {.type = "iscsi", .settings = pb_storage_config(), .answer = answer_iscsi};
-    op.settings.portal = ((const Atoll__Storage__V1__ScanIscsiRequest *)input)->portal;
-    start_scan(user, request, input, &op);
+    op.settings.portal = in->portal;
+    start_scan(agent, request, &in->base, &op);
 }
 
 static void answer_zfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
@@ -174,20 +180,21 @@ static void answer_zfs(struct storage_job *job, Atoll__Storage__V1__WorkerFindin
     job->output = &reply->base;
 }
 
-static void handle_zfs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_zfs(struct storage_agent *agent, struct atl_request *request,
+                       const Atoll__Storage__V1__ScanRequest *in)
 {
     start_scan(
-        user, request, input,
+        agent, request, &in->base,
         &(const struct scan_op){.type = "zfspool", .settings = pb_storage_config(), .answer = answer_zfs});
 }
 
-static void handle_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_index(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__ScanRequest *in)
 {
+    (void)agent, (void)in;
     static const char *const names[] = {"cifs", "glusterfs", "iscsi", "lvm", "lvmthin", "nfs", "pbs", "zfs"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Storage__V1__ScanMethods reply = pb_storage_scan_methods();
-    (void)input;
-    (void)user;
     for (size_t i = 0, capacity = 0; i < ATL_COUNT(names); i++) {
         Atoll__Storage__V1__ScanMethod *row = pb_storage_scan_method_new(arena);
         pb_storage_scan_method_set_method(row, names[i]);
@@ -196,11 +203,11 @@ static void handle_index(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &reply.base);
 }
 
+ATL_HANDLERS(storage_v1_Scan, struct storage_agent, .Index = handle_index, .Nfs = handle_nfs,
+             .Cifs = handle_cifs, .Glusterfs = handle_glusterfs, .Lvm = handle_lvm, .Lvmthin = handle_lvmthin,
+             .Iscsi = handle_iscsi, .Zfs = handle_zfs, .Pbs = storage_rpc_scan_pbs);
+
 void storage_serve_scans(struct storage_agent *agent)
 {
-    static const struct atl_handler handlers[] = {
-        {"Index", handle_index},         {"Nfs", handle_nfs}, {"Cifs", handle_cifs},
-        {"Glusterfs", handle_glusterfs}, {"Lvm", handle_lvm}, {"Lvmthin", handle_lvmthin},
-        {"Iscsi", handle_iscsi},         {"Zfs", handle_zfs}, {"Pbs", storage_rpc_scan_pbs}};
-    atl_bus_serve(agent->bus, &atl_svc_storage_v1_Scan, handlers, ATL_COUNT(handlers), agent);
+    ATL_SERVE(agent->bus, storage_v1_Scan, agent);
 }

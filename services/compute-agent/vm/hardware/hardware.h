@@ -2,6 +2,7 @@
 #ifndef COMPUTE_VM_HARDWARE_HARDWARE_H
 #define COMPUTE_VM_HARDWARE_HARDWARE_H
 
+#include "atoll/hardware/v1/hardware.atl.h"
 #include "compute.h"
 #include "core/hardware/catalog.h"
 
@@ -27,7 +28,15 @@ bool compute_catalog_may_see(const struct compute_agent *compute, struct atl_req
                              enum compute_catalog_kind kind, const char *id);
 
 void compute_capabilities_serve(struct compute_hardware *hardware);
-atl_handler_fn compute_hardware_index, compute_hardware_pci, compute_hardware_pci_index,
-    compute_hardware_mdev, compute_hardware_usb;
+void compute_hardware_index(struct compute_hardware *hardware, struct atl_request *request,
+                            const Atoll__Hardware__V1__NodeRequest *in);
+void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__PciRequest *in);
+void compute_hardware_pci_index(struct compute_hardware *hardware, struct atl_request *request,
+                                const Atoll__Hardware__V1__PciDeviceRequest *in);
+enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct atl_request *request,
+                                    const Atoll__Hardware__V1__PciDeviceRequest *in, struct atl_error *err);
+void compute_hardware_usb(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__NodeRequest *in);
 
 #endif

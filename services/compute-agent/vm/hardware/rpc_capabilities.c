@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/hardware/v1/hardware.msg.h"
+#include "bus/handlers.h"
 #include "core/hardware/names.h"
 #include "guest/index.h"
 #include "io/process.h"
@@ -144,10 +145,11 @@ static void reply_machines(const struct compute_hardware *hardware, struct atl_r
 }
 
 /* `code: true`: lists only the custom models on which the user has a Mapping privilege. */
-static void list_cpus(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_cpus(struct compute_hardware *hardware, struct atl_request *request,
+                      const Atoll__Hardware__V1__ArchRequest *in)
 {
-    (void)input;
-    read_help(user, request, CPU_HELP, reply_cpus);
+    (void)in;
+    read_help(hardware, request, CPU_HELP, reply_cpus);
 }
 
 static void list_flags(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -156,38 +158,29 @@ static void list_flags(struct atl_request *request, const ProtobufCMessage *inpu
     read_help(user, request, CPU_HELP, reply_flags);
 }
 
-static void list_machines(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_machines(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__ArchRequest *in)
 {
-    (void)input;
-    read_help(user, request, MACHINE_HELP, reply_machines);
+    (void)in;
+    read_help(hardware, request, MACHINE_HELP, reply_machines);
 }
 
-static void get_migration(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void get_migration(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__NodeRequest *in)
 {
+    (void)hardware, (void)in;
     const Atoll__Hardware__V1__MigrationReply reply = pb_hardware_migration_reply();
-    (void)input;
-    (void)user;
     atl_request_reply(request, &reply.base);
 }
 
-static const struct atl_handler handlers[] = {
-    {"CapabilitiesIndex", compute_guest_rpc_index},
-    {"QemuIndex", compute_guest_rpc_index},
-    {"ClusterIndex", compute_guest_rpc_index},
-    {"ListCpus", list_cpus},
-    {"ListCpuFlags", list_flags},
-    {"ListClusterCpuFlags", list_flags},
-    {"ListMachines", list_machines},
-    {"GetMigration", get_migration},
-    {"Index", compute_hardware_index},
-    {"ListPci", compute_hardware_pci},
-    {"PciIndex", compute_hardware_pci_index},
-    {"ListMdev", compute_hardware_mdev},
-    {"ListUsb", compute_hardware_usb},
-};
+ATL_HANDLERS(hardware_v1_Hardware, struct compute_hardware, .CapabilitiesIndex_any = compute_guest_rpc_index,
+             .QemuIndex_any = compute_guest_rpc_index, .ClusterIndex_any = compute_guest_rpc_index,
+             .ListCpus = list_cpus, .ListCpuFlags_any = list_flags, .ListClusterCpuFlags_any = list_flags,
+             .ListMachines = list_machines, .GetMigration = get_migration, .Index = compute_hardware_index,
+             .ListPci = compute_hardware_pci, .PciIndex = compute_hardware_pci_index,
+             .ListMdev_try = compute_hardware_mdev, .ListUsb = compute_hardware_usb);
 
 void compute_capabilities_serve(struct compute_hardware *hardware)
 {
-    atl_bus_serve(hardware->compute->bus, &atl_svc_hardware_v1_Hardware, handlers, ATL_COUNT(handlers),
-                  hardware);
+    ATL_SERVE(hardware->compute->bus, hardware_v1_Hardware, hardware);
 }

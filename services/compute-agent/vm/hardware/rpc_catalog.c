@@ -5,6 +5,7 @@
 #include "atoll/hardware/v1/hardware.msg.h"
 #include "atoll/mapping/v1/mapping.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "bus/handlers.h"
 #include "guest/index.h"
 #include "tree/edit.h"
 #include "vm/hardware/hardware.h"
@@ -219,9 +220,10 @@ static void begin_check(const struct compute_hardware *hardware, struct atl_requ
     }
 }
 
-static void check_mappings(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void check_mappings(struct compute_hardware *hardware, struct atl_request *request,
+                           const Atoll__Mapping__V1__CheckRequest *in)
 {
-    begin_check(user, request, kind_of_name(((const Atoll__Mapping__V1__CheckRequest *)input)->type), NULL);
+    begin_check(hardware, request, kind_of_name(in->type), NULL);
 }
 
 struct remote_check { /* lives in the arena of the request */
@@ -257,10 +259,10 @@ static Atoll__Mapping__V1__Mapping *build_mapping(const struct compute_catalog *
 }
 
 /* `code: true`: lists only the mappings on which the user has a Mapping privilege. */
-static void list_mappings(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_mappings(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Mapping__V1__ListRequest *in)
 {
-    const struct compute_hardware *hardware = user;
-    const char *node = ((const Atoll__Mapping__V1__ListRequest *)input)->check_node;
+    const char *node = in->check_node;
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog catalog =
         compute_catalog_load(hardware->compute, kind_of_request(request), arena);
@@ -299,15 +301,15 @@ static Atoll__Hardware__V1__CpuModel *build_model(const struct compute_catalog *
 }
 
 /* `code: true`: lists only the models on which the user has a Mapping privilege. */
-static void list_models(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_models(struct compute_hardware *hardware, struct atl_request *request,
+                        const Atoll__Hardware__V1__EmptyRequest *in)
 {
-    const struct compute_hardware *hardware = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog catalog = compute_catalog_load(hardware->compute, COMPUTE_CPU_MODELS, arena);
     Atoll__Hardware__V1__CpuModelsReply list = pb_hardware_cpu_models_reply();
     char *digest = digest_of(hardware->compute, catalog.kind, arena);
     size_t capacity = 0;
-    (void)input;
     for (size_t i = 0; i < catalog.count; i++)
         if (compute_catalog_may_see(hardware->compute, request, catalog.kind, catalog.entries[i].id))
             pb_hardware_cpu_models_reply_add_entry(&list, arena, &capacity,
@@ -337,30 +339,16 @@ static void get_entry(struct atl_request *request, const ProtobufCMessage *input
         atl_request_reply(request, &build_mapping(&catalog, entry, digest)->base);
 }
 
-static const struct atl_handler mapping_handlers[] = {
-    {"Index", compute_guest_rpc_index},
-    {"Check", check_mappings},
-    {"ListPci", list_mappings},
-    {"GetPci", get_entry},
-    {"CreatePci", change_entry},
-    {"UpdatePci", change_entry},
-    {"DeletePci", change_entry},
-    {"ListUsb", list_mappings},
-    {"GetUsb", get_entry},
-    {"CreateUsb", change_entry},
-    {"UpdateUsb", change_entry},
-    {"DeleteUsb", change_entry},
-    {"ListDir", list_mappings},
-    {"GetDir", get_entry},
-    {"CreateDir", change_entry},
-    {"UpdateDir", change_entry},
-    {"DeleteDir", change_entry},
-};
+ATL_HANDLERS(mapping_v1_Mappings, struct compute_hardware, .Index_any = compute_guest_rpc_index,
+             .Check = check_mappings, .ListPci = list_mappings, .GetPci_any = get_entry,
+             .CreatePci_any = change_entry, .UpdatePci_any = change_entry, .DeletePci_any = change_entry,
+             .ListUsb = list_mappings, .GetUsb_any = get_entry, .CreateUsb_any = change_entry,
+             .UpdateUsb_any = change_entry, .DeleteUsb_any = change_entry, .ListDir = list_mappings,
+             .GetDir_any = get_entry, .CreateDir_any = change_entry, .UpdateDir_any = change_entry,
+             .DeleteDir_any = change_entry);
 
-static const struct atl_handler model_handlers[] = {
-    {"List", list_models},    {"Get", get_entry},       {"Create", change_entry},
-    {"Update", change_entry}, {"Delete", change_entry},
-};
+ATL_HANDLERS(hardware_v1_CpuModels, struct compute_hardware, .List = list_models, .Get_any = get_entry,
+             .Create_any = change_entry, .Update_any = change_entry, .Delete_any = change_entry);
 
 struct compute_hardware *compute_hardware_open(struct compute_agent *compute,
                                                struct compute_hypervisor *hypervisor)
@@ -369,10 +357,8 @@ struct compute_hardware *compute_hardware_open(struct compute_agent *compute,
     hardware->compute = compute;
     hardware->hypervisor = hypervisor;
     hardware->edits = atl_edits_new(compute->bus, compute->tree_cache);
-    atl_bus_serve(compute->bus, &atl_svc_mapping_v1_Mappings, mapping_handlers, ATL_COUNT(mapping_handlers),
-                  hardware);
-    atl_bus_serve(compute->bus, &atl_svc_hardware_v1_CpuModels, model_handlers, ATL_COUNT(model_handlers),
-                  hardware);
+    ATL_SERVE(compute->bus, mapping_v1_Mappings, hardware);
+    ATL_SERVE(compute->bus, hardware_v1_CpuModels, hardware);
     compute_capabilities_serve(hardware);
     return hardware;
 }

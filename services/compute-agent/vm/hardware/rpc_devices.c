@@ -13,13 +13,13 @@
 
 enum { PCI_IDS_MAX = 8 << 20 };
 
-void compute_hardware_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_hardware_index(struct compute_hardware *hardware, struct atl_request *request,
+                            const Atoll__Hardware__V1__NodeRequest *in)
 {
+    (void)hardware, (void)in;
     static const char *const names[] = {"pci", "usb"};
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__KindsReply reply = pb_hardware_kinds_reply();
-    (void)input;
-    (void)user;
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
         Atoll__Hardware__V1__Kind *kind = pb_hardware_kind_new(arena);
         pb_hardware_kind_set_type(kind, names[i]);
@@ -28,12 +28,12 @@ void compute_hardware_index(struct atl_request *request, const ProtobufCMessage 
     atl_request_reply(request, &reply.base);
 }
 
-void compute_hardware_pci_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_hardware_pci_index(struct compute_hardware *hardware, struct atl_request *request,
+                                const Atoll__Hardware__V1__PciDeviceRequest *in)
 {
+    (void)hardware, (void)in;
     Atoll__Hardware__V1__MethodsReply reply = pb_hardware_methods_reply();
     Atoll__Hardware__V1__Method method = pb_hardware_method();
-    (void)input;
-    (void)user;
     pb_hardware_method_set_method(&method, "mdev");
     pb_hardware_methods_reply_add_entry(&reply, atl_request_arena(request), NULL, &method);
     atl_request_reply(request, &reply.base);
@@ -72,9 +72,10 @@ static Atoll__Hardware__V1__PciDevice *read_pci(const char *address, struct atl_
     return device->pci_class != NULL && device->vendor != NULL && device->device != NULL ? device : NULL;
 }
 
-void compute_hardware_pci(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__PciRequest *in)
 {
-    const Atoll__Hardware__V1__PciRequest *in = (const Atoll__Hardware__V1__PciRequest *)input;
+    (void)hardware;
     struct atl_arena *arena = atl_request_arena(request);
     const char *hidden = atl_text_lower(
         atl_arena_strdup(arena, in->pci_class_blacklist != NULL ? in->pci_class_blacklist : "05;06;0b"));
@@ -82,7 +83,6 @@ void compute_hardware_pci(struct atl_request *request, const ProtobufCMessage *i
     Atoll__Hardware__V1__PciReply reply = pb_hardware_pci_reply();
     ATL_BUF_AT_EXIT struct atl_buf database = {0};
     size_t capacity = 0;
-    (void)user;
     if (verbose) /* without the package pci.ids the devices have no names */
         (void)!atl_fs_read("/usr/share/misc/pci.ids", PCI_IDS_MAX, NULL, &database, NULL);
     for (const char **address = compute_host_list(COMPUTE_PCI_DEVICES, arena); *address != NULL; address++) {
@@ -119,30 +119,30 @@ static void add_mdev_types(Atoll__Hardware__V1__MdevReply *reply, const char *ad
     }
 }
 
-void compute_hardware_mdev(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct atl_request *request,
+                                    const Atoll__Hardware__V1__PciDeviceRequest *in, struct atl_error *err)
 {
-    const struct compute_hardware *hardware = user;
-    const char *device = ((const Atoll__Hardware__V1__PciDeviceRequest *)input)->device;
+    const char *device = in->device;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__MdevReply reply = pb_hardware_mdev_reply();
-    struct atl_error error = {0};
     const char *found = NULL;
     if (strchr(device, ':') == NULL) {
         const struct compute_catalog catalog = compute_catalog_load(hardware->compute, COMPUTE_PCI, arena);
-        const struct compute_catalog_entry *entry = compute_catalog_find(&catalog, device, &error);
+        const struct compute_catalog_entry *entry = compute_catalog_find(&catalog, device, err);
         size_t count = 0;
         const struct compute_place *places =
             entry != NULL ? compute_catalog_places(&catalog, entry, hardware->compute->options.node, &count)
                           : NULL;
         for (size_t i = 0; i < count; i++)
             add_mdev_types(&reply, places[i].path, arena);
-    } else if (compute_host_find_pci(device, arena, &found, &error) == ATL_OK) {
+    } else if (compute_host_find_pci(device, arena, &found, err) == ATL_OK) {
         add_mdev_types(&reply, found, arena);
     }
-    if (error.code == ATL_OK)
+    if (err->code == ATL_OK)
         atl_request_reply(request, &reply.base);
     else
-        atl_request_fail(request, &error, NULL);
+        return err->code;
+    return ATL_OK;
 }
 
 /* --- USB --- */
@@ -172,13 +172,13 @@ static Atoll__Hardware__V1__UsbDevice *read_usb(const char *name, struct atl_are
     return device;
 }
 
-void compute_hardware_usb(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_hardware_usb(struct compute_hardware *hardware, struct atl_request *request,
+                          const Atoll__Hardware__V1__NodeRequest *in)
 {
+    (void)hardware, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__UsbReply reply = pb_hardware_usb_reply();
     size_t capacity = 0;
-    (void)input;
-    (void)user;
     for (const char **name = compute_host_list(COMPUTE_USB_DEVICES, arena); *name != NULL; name++) {
         Atoll__Hardware__V1__UsbDevice *device = read_usb(*name, arena);
         if (device != NULL)

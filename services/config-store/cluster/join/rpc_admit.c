@@ -377,17 +377,17 @@ static struct admission *new_admission(struct config_service *config, struct atl
     return admission;
 }
 
-void config_handle_add_node(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_add_node(struct config_service *config, struct atl_request *request,
+                            const Atoll__Cluster__V1__AddNodeRequest *params)
 {
-    const Atoll__Cluster__V1__AddNodeRequest *params = (const void *)input;
-    run_admission(new_admission(user, request, params->node, params->new_node));
+    run_admission(new_admission(config, request, params->node, params->new_node));
 }
 
-void config_handle_admit_node(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_admit_node(struct config_service *config, struct atl_request *request,
+                              const Atoll__Cluster__V1__AdmitNodeRequest *params)
 {
-    const Atoll__Cluster__V1__AdmitNodeRequest *params = (const void *)input;
     struct atl_error error = {0};
-    struct admission *admission = new_admission(user, request, params->node, params->new_node);
+    struct admission *admission = new_admission(config, request, params->node, params->new_node);
     const struct config_token_claim claim = {.secret = params->secret, .node = params->node};
     if (config_token_check(admission->cluster, admission->arena, &claim, &admission->token, &error) != ATL_OK)
         refuse_admission(admission, &error);
@@ -395,11 +395,11 @@ void config_handle_admit_node(struct atl_request *request, const ProtobufCMessag
         run_admission(admission);
 }
 
-void config_handle_admit_witness(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_admit_witness(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Cluster__V1__AdmitWitnessRequest *params)
 {
-    const Atoll__Cluster__V1__AdmitWitnessRequest *params = (const void *)input;
     struct atl_error error = {0};
-    struct admission *admission = new_admission(user, request, CONFIG_WITNESS, NULL);
+    struct admission *admission = new_admission(config, request, CONFIG_WITNESS, NULL);
     const struct config_token_claim claim = {
         .secret = params->secret, .node = CONFIG_WITNESS, .kind = CONFIG_TOKEN_WITNESS};
     admission->witness = true;

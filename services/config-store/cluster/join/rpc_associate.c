@@ -63,23 +63,20 @@ static enum atl_code check_name(const struct config_cluster *cluster, const char
     return ATL_OK;
 }
 
-void config_handle_add_associate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_add_associate(struct config_service *config, struct atl_request *request,
+                                          const Atoll__Cluster__V1__AddAssociateRequest *params,
+                                          struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__AddAssociateRequest *params = (const void *)input;
-    struct atl_error error = {0};
-    enum atl_code code = check_name(config->cluster, params->hostname, atl_request_arena(request), &error);
-    if (code == ATL_OK && config_is_associate(config->cluster, params->hostname))
-        code = atl_fail(&error, ATL_E_EXISTS, "hostname", "'%s' is an associate; remove it first",
+    ATL_TRY(check_name(config->cluster, params->hostname, atl_request_arena(request), err));
+    if (config_is_associate(config->cluster, params->hostname))
+        return atl_fail(err, ATL_E_EXISTS, "hostname", "'%s' is an associate; remove it first",
                         params->hostname);
-    if (code != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        config_token_create(config, request,
-                            &(const struct config_token_options){
-                                .lifetime_s = params->has_lifetime ? params->lifetime : CONFIG_TOKEN_LIFETIME,
-                                .kind = CONFIG_TOKEN_ASSOCIATE,
-                                .subject = params->hostname});
+    config_token_create(config, request,
+                        &(const struct config_token_options){
+                            .lifetime_s = params->has_lifetime ? params->lifetime : CONFIG_TOKEN_LIFETIME,
+                            .kind = CONFIG_TOKEN_ASSOCIATE,
+                            .subject = params->hostname});
+    return ATL_OK;
 }
 
 /* --- admission --- */
@@ -201,15 +198,13 @@ static void store_associate(struct admit_op *admit_op)
                      atl_request_id(admit_op->request), on_admitted, admit_op);
 }
 
-void config_handle_admit_associate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_admit_associate(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Cluster__V1__AdmitAssociateRequest *in)
 {
-    struct config_service *config = user;
     struct admit_op *admit_op = atl_arena_new(atl_request_arena(request), struct admit_op);
     struct atl_error error = {0};
-    *admit_op = (struct admit_op){.cluster = config->cluster,
-                                  .request = request,
-                                  .arena = atl_request_arena(request),
-                                  .params = (const void *)input};
+    *admit_op = (struct admit_op){
+        .cluster = config->cluster, .request = request, .arena = atl_request_arena(request), .params = in};
     if (check_admission(admit_op, &error) != ATL_OK)
         refuse_admission(admit_op, &error);
     else
@@ -218,10 +213,10 @@ void config_handle_admit_associate(struct atl_request *request, const ProtobufCM
 
 /* --- listing and removal --- */
 
-void config_handle_list_associates(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_list_associates(struct config_service *config, struct atl_request *request,
+                                   const Atoll__Cluster__V1__ListAssociatesRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_tree *tree = config_store_tree(config->store);
     const struct config_file *file = NULL;
@@ -250,15 +245,13 @@ static void on_removed(const struct config_store_result *result, void *user)
         config_reply_nothing(request);
 }
 
-void config_handle_remove_associate(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_remove_associate(struct config_service *config, struct atl_request *request,
+                                             const Atoll__Cluster__V1__RemoveAssociateRequest *params,
+                                             struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__RemoveAssociateRequest *params = (const void *)input;
-    if (!config_is_associate(config->cluster, params->hostname)) {
-        config_refuse(request, ATL_E_ABSENT, "hostname", "'%s' is not an associate of the cluster",
-                      params->hostname);
-        return;
-    }
+    if (!config_is_associate(config->cluster, params->hostname))
+        return atl_fail(err, ATL_E_ABSENT, "hostname", "'%s' is not an associate of the cluster",
+                        params->hostname);
     const char *path =
         atl_arena_format(atl_request_arena(request), ATL_DIRECTORY_PREFIX "%s", params->hostname);
     const struct config_compare compare = config_cluster_unchanged(config->cluster, path);
@@ -267,4 +260,5 @@ void config_handle_remove_associate(struct atl_request *request, const ProtobufC
         config->store,
         &(const struct config_txn){.compares = &compare, .compare_count = 1, .ops = &op, .op_count = 1},
         atl_request_id(request), on_removed, request);
+    return ATL_OK;
 }

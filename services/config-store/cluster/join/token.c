@@ -231,16 +231,15 @@ void config_token_create(struct config_service *config, struct atl_request *requ
     create_token(create_op);
 }
 
-void config_handle_make_join_token(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_make_join_token(struct config_service *config, struct atl_request *request,
+                                            const Atoll__Cluster__V1__MakeJoinTokenRequest *params,
+                                            struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__MakeJoinTokenRequest *params = (const void *)input;
     if (config_cluster_membership(config->cluster) == NULL)
-        config_refuse(request, ATL_E_STATE, NULL, "this node is not in a cluster");
-    else
-        config_token_create(config, request,
-                            &(const struct config_token_options){.address = params->address,
-                                                                 .lifetime_s = params->has_lifetime
-                                                                                   ? params->lifetime
-                                                                                   : CONFIG_TOKEN_LIFETIME});
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is not in a cluster");
+    config_token_create(config, request,
+                        &(const struct config_token_options){
+                            .address = params->address,
+                            .lifetime_s = params->has_lifetime ? params->lifetime : CONFIG_TOKEN_LIFETIME});
+    return ATL_OK;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/work.msg.h"
+#include "bus/handlers.h"
 #include "cluster/internal.h"
 #include "cluster/secrets/secrets.h"
 
@@ -79,30 +80,26 @@ static enum atl_code fill_secrets(struct get_op *get_op, Atoll__Cluster__V1__Get
     return ATL_OK;
 }
 
-static void handle_get_secrets(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code handle_get_secrets(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Cluster__V1__GetSecretsRequest *in,
+                                        struct atl_error *err)
 {
-    struct config_service *config = user;
-    struct atl_error error = {0};
-    struct get_op get_op = {
-        .cluster = config->cluster, .arena = atl_request_arena(request), .params = (const void *)input};
+    struct get_op get_op = {.cluster = config->cluster, .arena = atl_request_arena(request), .params = in};
     Atoll__Cluster__V1__GetSecretsReply reply = pb_cluster_get_secrets_reply();
-    enum atl_code code = find_caller(&get_op, atl_request_principal(request)->node, &error);
-    if (code == ATL_OK)
-        code = choose_generation(&get_op, &reply.generation, &error);
+    ATL_TRY(find_caller(&get_op, atl_request_principal(request)->node, err));
+    ATL_TRY(choose_generation(&get_op, &reply.generation, err));
     bool has_them = get_op.params->has_have && get_op.params->have == reply.generation;
-    if (code == ATL_OK && !has_them)
-        code = fill_secrets(&get_op, &reply, &error);
-    if (code != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        atl_request_reply(request, &reply.base);
+    if (!has_them)
+        ATL_TRY(fill_secrets(&get_op, &reply, err));
+    return atl_request_reply(request, &reply.base);
 }
+
+ATL_HANDLERS(cluster_v1_Peers, struct config_service, .GetSecrets_try = handle_get_secrets,
+             .TakeOut_try = config_handle_take_out);
 
 void config_serve_peers(struct config_service *config)
 {
-    static const struct atl_handler handlers[] = {{"GetSecrets", handle_get_secrets},
-                                                  {"TakeOut", config_handle_take_out}};
-    atl_bus_serve(config->bus, &atl_svc_cluster_v1_Peers, handlers, ATL_COUNT(handlers), config);
+    ATL_SERVE(config->bus, cluster_v1_Peers, config);
 }
 
 /* --- requests --- */

@@ -65,23 +65,19 @@ enum atl_code config_witness_check_address(const struct config_corosync *conf, c
     return ATL_OK;
 }
 
-void config_handle_add_witness(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_add_witness(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Cluster__V1__AddWitnessRequest *params,
+                                        struct atl_error *err)
 {
-    struct config_service *config = user;
-    const Atoll__Cluster__V1__AddWitnessRequest *params = (const void *)input;
     struct config_corosync conf;
-    struct atl_error error = {0};
-    enum atl_code code = config_cluster_conf(config->cluster, atl_request_arena(request), &conf, &error);
-    if (code == ATL_OK)
-        code = config_witness_check_address(&conf, params->address, &error);
-    if (code != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        config_token_create(config, request,
-                            &(const struct config_token_options){
-                                .lifetime_s = params->has_lifetime ? params->lifetime : CONFIG_TOKEN_LIFETIME,
-                                .kind = CONFIG_TOKEN_WITNESS,
-                                .subject = params->address});
+    ATL_TRY(config_cluster_conf(config->cluster, atl_request_arena(request), &conf, err));
+    ATL_TRY(config_witness_check_address(&conf, params->address, err));
+    config_token_create(config, request,
+                        &(const struct config_token_options){
+                            .lifetime_s = params->has_lifetime ? params->lifetime : CONFIG_TOKEN_LIFETIME,
+                            .kind = CONFIG_TOKEN_WITNESS,
+                            .subject = params->address});
+    return ATL_OK;
 }
 
 /* --- synchronisation --- */
@@ -201,18 +197,16 @@ static enum atl_code sync_witness(struct sync_op *sync_op, struct atl_error *err
     return sync_certificates(sync_op, err);
 }
 
-void config_handle_sync_witness(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_sync_witness(struct config_service *config, struct atl_request *request,
+                                         const Atoll__Cluster__V1__SyncWitnessRequest *in,
+                                         struct atl_error *err)
 {
-    struct config_service *config = user;
     struct atl_arena *arena = atl_request_arena(request);
     struct sync_op *sync_op = atl_arena_new(arena, struct sync_op);
-    struct atl_error error = {0};
-    *sync_op = (struct sync_op){.cluster = config->cluster, .arena = arena, .params = (const void *)input};
+    *sync_op = (struct sync_op){.cluster = config->cluster, .arena = arena, .params = in};
     sync_op->reply = pb_cluster_sync_witness_reply();
-    if (sync_witness(sync_op, &error) != ATL_OK)
-        atl_request_fail(request, &error, NULL);
-    else
-        atl_request_reply(request, &sync_op->reply.base);
+    ATL_TRY(sync_witness(sync_op, err));
+    return atl_request_reply(request, &sync_op->reply.base);
 }
 
 /* --- status --- */
@@ -250,10 +244,10 @@ static bool is_expected(const struct config_cluster *cluster, struct atl_arena *
     return false;
 }
 
-void config_handle_get_qdevice(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void config_handle_get_qdevice(struct config_service *config, struct atl_request *request,
+                               const Atoll__Cluster__V1__GetQdeviceRequest *in)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_membership *now = config_cluster_membership(config->cluster);
     struct show_op *show_op = atl_arena_new(arena, struct show_op);
@@ -407,24 +401,22 @@ static void start_removal(struct removal *removal)
         atl_etcd_call(cluster->channel, ATL_ETCD_MEMBER_LIST, &list.base, CALL_TIMEOUT, on_listed, removal);
 }
 
-void config_handle_remove_witness(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code config_handle_remove_witness(struct config_service *config, struct atl_request *request,
+                                           const Atoll__Cluster__V1__RemoveWitnessRequest *in,
+                                           struct atl_error *err)
 {
-    (void)input;
-    struct config_service *config = user;
+    (void)in;
     struct config_cluster *cluster = config->cluster;
     struct atl_arena *arena = atl_request_arena(request);
     if (config_cluster_membership(cluster) == NULL ||
-        (config_cluster_witness(cluster, arena) == NULL && read_joining(cluster, arena) == NULL)) {
-        config_refuse(request, ATL_E_ABSENT, NULL, "the cluster has no witness");
-        return;
-    }
-    if (cluster->witness_call != NULL || cluster->is_storing_removal) {
-        config_refuse(request, ATL_E_STATE, NULL, "the witness is already being removed");
-        return;
-    }
+        (config_cluster_witness(cluster, arena) == NULL && read_joining(cluster, arena) == NULL))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "the cluster has no witness");
+    if (cluster->witness_call != NULL || cluster->is_storing_removal)
+        return atl_fail(err, ATL_E_STATE, NULL, "the witness is already being removed");
     struct removal *removal = atl_arena_new(arena, struct removal);
     *removal = (struct removal){.cluster = cluster, .request = request, .arena = arena};
     start_removal(removal);
+    return ATL_OK;
 }
 
 static bool is_first_online(const struct config_cluster *cluster)
