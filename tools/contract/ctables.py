@@ -160,7 +160,7 @@ def rpc_text(writer, method):
         deadline = rest.deadline_ms or deadline
     if method.path is None:
         members.append(".verb = ATL_NO_VERB")
-    if method.bus_idempotent or (rest is not None and rest.idempotent):
+    if method.is_idempotent():
         flags.append("ATL_R_IDEMPOTENT")
     if method.callers:
         members.append(f".callers = {writer.text_list(method.callers)}")

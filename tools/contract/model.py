@@ -138,6 +138,11 @@ class Method:
         elif not self.callers:
             raise ContractError(f"{self.full_name}: a method needs the option rest or caller")
 
+    def is_idempotent(self):
+        if self.rest is not None and self.rest.HasField("idempotent"):
+            return self.rest.idempotent
+        return self.bus_idempotent or self.verb == "get"
+
     def path_parameters(self):
         return re.findall(r"\{([^}]*)\}", self.path or "")
 
