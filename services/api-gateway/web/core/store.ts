@@ -43,15 +43,28 @@ export class Store {
         this.commit(rows.map(completeRow), gone);
     }
 
-    /** Applies the rows of an event. Returns false if a row changes a resource that the store does not have. */
+    /**
+     * Applies the rows of an event in their order; several may change the same resource.
+     * Returns false if a row changes a resource that the store does not have.
+     */
     apply(rows: ResourceRow[]): boolean {
-        const changes = rows.filter((row) => !row.gone);
-        const known = changes.filter((row) => row.type || this.cells.has(row.id));
-        this.commit(
-            known.map((row) => merge(this.peek(row.id), row)),
-            rows.filter((row) => row.gone).map((row) => row.id),
-        );
-        return known.length === changes.length;
+        const changed = new Map<string, Resource>();
+        const gone = new Set<string>();
+        let knowsAll = true;
+        for (const row of rows) {
+            const old = gone.has(row.id) ? undefined : (changed.get(row.id) ?? this.peek(row.id));
+            if (row.gone) {
+                changed.delete(row.id);
+                gone.add(row.id);
+            } else if (old || row.type) {
+                changed.set(row.id, merge(old, row));
+                gone.delete(row.id);
+            } else {
+                knowsAll = false;
+            }
+        }
+        this.commit([...changed.values()], [...gone]);
+        return knowsAll;
     }
 
     private commit(resources: Resource[], gone: string[]): void {

@@ -52,3 +52,15 @@ test('a figure wakes only the readers of its resource', () => {
     store.apply([{ id: DB.id, status: 'running' }]);
     equal(store.labels.value, labels + 1);
 });
+
+test('an event may change one resource several times', () => {
+    const store = loadedStore();
+    store.apply([
+        { id: WEB.id, status: 'stopped' },
+        { id: WEB.id, mem: 5 },
+        { id: DB.id, gone: 1 },
+        { ...DB, name: 'new' },
+    ]);
+    equal([store.peek(WEB.id)?.status, store.peek(WEB.id)?.mem], ['stopped', 5]);
+    equal(store.peek(DB.id)?.name, 'new');
+});
