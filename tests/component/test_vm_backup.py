@@ -203,6 +203,7 @@ class VmBackup(VmCase):
         log = self.do("qemu", vmid=110, archive=archive, storage="local")
         for text in ("scsi1: the disk", "unused0: the disk", "novelty: the setting"):
             self.assertIn(text + " does not come back", log)
+        self.assertIn("restoring the firewall rules and options of the backup", log)
         self.assertEqual(self.disk(110, "scsi0").read_bytes(), image)
         self.assertEqual({"parent", "lock", "scsi1", "unused0"} & set(self.config(110)), set())
         self.do("qemu", 110, "template")
